@@ -236,6 +236,11 @@ async function respond<Own>(
   };
   const record = describeRequest(measured, progress, reply);
   log.request(record);
+  // A failure is reported in the body of the response.
+  reply.pending?.then(
+    () => log.lateSuccess?.({ ...record, durationMs: clock.now() - timeMs }),
+    () => {},
+  );
   state.testing?.recorder.finish(requestId, reply.status);
   if (accessLogs.isUsed) {
     const access = { record, request: raw, replyHeaders: headers };

@@ -84,6 +84,8 @@ export interface Log {
   /** The outcomes of the background loops, if this log belongs to a server. */
   readonly loops?: LoopRecords | undefined;
   request(record: RequestRecord): void;
+  /** Reports that a request has succeeded, which was logged before its outcome was known. */
+  lateSuccess?(record: RequestRecord): void;
   /**
    * Logs one line about a completed operator action, such as a reload. It must contain no secrets.
    */

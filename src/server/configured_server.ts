@@ -8,7 +8,7 @@ import { splitBodyMemory } from "../base/memory.ts";
 import { blockBytesFor } from "../cluster/blocks/blobs/block_sizes.ts";
 import { OPEN_KEYRING, type ReplaceableKeyring } from "../api/auth/keyring.ts";
 import { type Config, DEFAULT_REGION } from "./config/config.ts";
-import { openIdentityServices } from "../api/iam/identity_services.ts";
+import { type IdentityOptions, openIdentityServices } from "../api/iam/identity_services.ts";
 import { createPresigningKeyring } from "../api/localstack/presigning_keyring.ts";
 import { withLocalStackRoutes } from "../api/localstack/routes.ts";
 import type { Services } from "../api/s3/call.ts";
@@ -20,7 +20,9 @@ import { ObjectStatuses } from "../copies/replication/sync/object_status.ts";
 import { replacesMinio } from "./deployments/minio_volume.ts";
 
 export interface ConfiguredServerOptions
-  extends Pick<ServerOptions, "load" | "workerHandles" | "admin" | "testing" | "openSqs"> {
+  extends
+    Pick<ServerOptions, "load" | "workerHandles" | "admin" | "testing" | "openSqs">,
+    Pick<IdentityOptions, "readKeyUses"> {
   readonly config: Config;
   readonly clock?: Clock | undefined;
   /** The credentials from the configuration. */
@@ -42,7 +44,8 @@ export interface ConfiguredServerOptions
 
 /** The returned keyring has the configured credentials together with those of IAM users. */
 export function createConfiguredServer(
-  { config, configured, services, clock = systemClock, ...options }: ConfiguredServerOptions,
+  { config, configured, services, clock = systemClock, readKeyUses, ...options }:
+    ConfiguredServerOptions,
 ) {
   const { store, log } = services;
   const { region = DEFAULT_REGION, localstack, domains } = config;
@@ -55,6 +58,7 @@ export function createConfiguredServer(
     declared: config.declared,
     openId: config.openId,
     isWorker: options.workerHandles !== undefined,
+    readKeyUses,
     clock,
     log,
   });

@@ -75,6 +75,7 @@ export async function createHandler(
     configured: keyring,
     load,
     openSqs,
+    readKeyUses: () => (state.running ?? failUnlistening()).keyUses.read(),
     admin: { keyring, operator, cluster, isStarted: () => state.isStarted },
     services: {
       store,

@@ -70,7 +70,7 @@ export function createOperatorView(
 
 async function exposeMetrics(
   { config, log, deployment, jobs, load }: OpenDeployment,
-  { main, gate, activity, statistics, monitoring }: RunningParts,
+  { main, gate, activity, statistics, keyUses, monitoring }: RunningParts,
   metrics: Parameters<OperatorView["exposeMetrics"]>[0],
   namesAccessKeys: boolean,
 ): Promise<void> {
@@ -81,6 +81,7 @@ async function exposeMetrics(
   exposeDisk(metrics, findSpace(config.dataDir));
   jobs.exposeMetrics(metrics);
   await statistics.expose(metrics, namesAccessKeys);
+  if (namesAccessKeys) keyUses.expose(metrics);
   exposeReplication(metrics, (await jobs.replication.status()).replication ?? []);
   await deployment.exposeMetrics(metrics);
   await monitoring.exposeMetrics(metrics);

@@ -16,6 +16,7 @@ import { baseUrl } from "./log/banner.ts";
 import { countThreads } from "./memory/thread_count.ts";
 import { type Activity, watchActivity } from "./metrics/activity.ts";
 import { CacheStatistics } from "./metrics/cache_statistics.ts";
+import { KeyUses } from "./metrics/key_uses.ts";
 import type { UsageBatch } from "./metrics/usage_counter.ts";
 import { openConsole } from "./ports/console_port.ts";
 import { drain } from "./ports/drain.ts";
@@ -176,7 +177,7 @@ function watchServer(
   workers: Workers,
   opened: AsyncDisposableStack,
 ): RunningParts {
-  const { opened: { config, log, deployment, jobs }, gate, api, reloads } = handler;
+  const { opened: { config, log, deployment, jobs }, gate, api, keyring, reloads, state } = handler;
   const measure = async (linesMax?: number) =>
     (await workers.measure(linesMax)).concat(log.metrics.measure(linesMax));
   const statistics = new CacheStatistics({
@@ -186,17 +187,34 @@ function watchServer(
     collect: () => activity.count(),
     timers: systemTimers,
   });
-  const onUsage = (batches: readonly UsageBatch[]): void =>
-    void statistics.add(batches).catch((error) => log.fault("-", error));
+  const onUsage = (batches: readonly UsageBatch[]): void => {
+    for (const batch of batches) keyUses.add(batch.keyUses);
+    statistics.add(batches).catch((error) => log.fault("-", error));
+  };
   const onFailure = (): void => void monitoring.refresh();
   const activity: Activity = opened.use(
     watchActivity(measure, systemTimers, onUsage, log.loops, onFailure),
+  );
+  let pairs = config.keyPairs;
+  keyring.onReplace((next) => pairs = next);
+  const keyUses = opened.use(
+    new KeyUses({
+      dataDir: config.dataDir,
+      identities: api.identities.store,
+      listConfigured: () => pairs,
+      peers: deployment.cooperation.usage,
+      isStarted: () => state.isStarted,
+      collect: () => activity.count(),
+      timers: systemTimers,
+      loops: log.loops,
+    }),
   );
   const parts: ObservedParts = {
     main,
     gate,
     activity,
     statistics,
+    keyUses,
     findKeyringProblem: () => api.keyring.findProblem?.(),
     findReloadProblem: () => reloads?.findProblem(),
   };

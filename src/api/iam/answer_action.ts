@@ -35,7 +35,10 @@ export interface ActionRequest extends Pick<ServiceCall, "request"> {
 }
 
 export async function answerAction(
-  parts: Pick<ServiceCall, "store" | "configured" | "openId" | "findDocuments" | "dateGrants">,
+  parts: Pick<
+    ServiceCall,
+    "store" | "configured" | "openId" | "findDocuments" | "dateGrants" | "readKeyUses"
+  >,
   { request, payload, services: { keyring, clock, random, region, log }, admit }: ActionRequest,
 ): Promise<Reply> {
   const body = await readSmallBody(payload, LIMITS.actionBytesMax);

@@ -16,7 +16,7 @@ import type { OpenIdConfig } from "./openid_config.ts";
 import type { ProviderDocuments } from "./provider_documents.ts";
 import { secretsOf } from "../access/identities/secret_cipher.ts";
 
-export interface IdentityOptions {
+export interface IdentityOptions extends Pick<ServiceCall, "readKeyUses"> {
   readonly store: ObjectStore;
   /** The credentials from the server's configuration. */
   readonly configured: ReplaceableKeyring;
@@ -64,7 +64,8 @@ export function openIdentityServices(options: IdentityOptions): IdentityServices
     // The handler is imported on first use, because most servers have no users.
     answerAction: async (call) => {
       const { answerAction } = await import("./answer_action.ts");
-      return await answerAction({ ...parts, openId, findDocuments, dateGrants }, call);
+      const { readKeyUses } = options;
+      return await answerAction({ ...parts, openId, findDocuments, dateGrants, readKeyUses }, call);
     },
   };
 }

@@ -10,7 +10,7 @@ import { POLICY_ACTIONS } from "./actions/policies.ts";
 import { PROVIDER_ACTIONS } from "./actions/providers.ts";
 import { ROLE_ACTIONS } from "./actions/roles.ts";
 import { TAG_ACTIONS } from "./actions/tags.ts";
-import { STUB_ACTIONS, USER_ACTIONS } from "./actions/users.ts";
+import { showsKeyUses, STUB_ACTIONS, USER_ACTIONS } from "./actions/users.ts";
 import { authorizeAction } from "./authorize_action.ts";
 import type { Identities } from "../access/identities/identities.ts";
 import { seal } from "../access/identities/secret_box.ts";
@@ -43,7 +43,7 @@ export async function runAction(
   if (action === undefined) {
     throw new S3Error("InvalidAction", { message: `Could not find operation ${name}` });
   }
-  const { input, random, store, configured } = call;
+  const { input, random, region, store, configured } = call;
   const { identities } = await store.current();
   // A session of the console has all permissions of its user, as on AWS.
   if (action.isChange && findSignIn(caller) === undefined) refuseSession(caller);
@@ -59,11 +59,12 @@ export async function runAction(
   };
   await authorize(identities, caller);
   const nowMs = await findTimeMs(name, call);
+  const findKeyUse = showsKeyUses(name, input.copy()) ? await call.readKeyUses?.() : undefined;
   const isConfigured = (id: string) => configured.find(id) !== undefined;
   const run = (identities: Identities, sealSecret: ActionCall["sealSecret"]) => {
     // A parameter that only the authorization has read must not count as handled.
     const own = input.copy();
-    const context = { caller, nowMs, random, isConfigured };
+    const context = { caller, nowMs, random, region, isConfigured, findKeyUse };
     const result = action.run({ ...context, input: own, identities, sealSecret });
     own.requireAllRead(name);
     return result;

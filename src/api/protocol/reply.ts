@@ -29,6 +29,8 @@ export class Reply {
   readonly headers: ReplyHeaders;
   /** The keys of a DeleteObjects request, for the access log. They do not appear in the URL. */
   deleted?: readonly DeletedKey[];
+  /** The work that is still running, if the status was chosen before its outcome was known. */
+  pending?: Promise<unknown>;
 
   constructor(body: ReplyBody, init: ReplyInit = {}) {
     this.body = body;

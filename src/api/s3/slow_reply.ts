@@ -44,7 +44,7 @@ export async function slowXmlReply(
   await settlesWithin(Promise.allSettled([described, versioned]), (VERSIONED_BEATS - 1) * beatMs);
   if (await settlesWithin(work, 0)) return await work;
   const body = ReadableStream.from(beatUntilSettled(work, request, log, beatMs));
-  return new Reply(body, { headers });
+  return Object.assign(new Reply(body, { headers }), { pending: work });
 }
 
 async function* beatUntilSettled(

@@ -223,6 +223,8 @@ async function listKeys(ask: Ask, UserName: string): Promise<Rows> {
     key: textOf(key, "AccessKeyId"),
     status: textOf(key, "Status"),
     created: textOf(key, "CreateDate"),
+    lastUse: textOf(key, "LastUsedDate") || "unknown",
+    lastWrite: textOf(key, "LastWriteDate") || "unknown",
   }));
 }
 

@@ -1,4 +1,4 @@
-/** Collects the other nodes' request counts, so that cache statistics cover the whole cluster. */
+/** Collects the other nodes' request counts and uses of access keys, for cluster-wide reports. */
 
 import type { JsonObject } from "../../base/json.ts";
 import type { Reply } from "../transport/transport.ts";
@@ -14,6 +14,8 @@ export interface UsageAnswer {
 export class PeerUsage {
   /** Returns this node's encoded counts, for one bucket or for all. Unset while it is starting. */
   own: ((bucket: string | undefined) => Promise<Uint8Array<ArrayBuffer>>) | undefined;
+  /** Returns this node's times of use as JSON. Unset while it is starting. */
+  ownKeyUses: (() => Promise<string>) | undefined;
   readonly #peers: Pick<Peers, "ask" | "describe">;
   readonly #others: () => readonly MemberKey[];
 
@@ -30,6 +32,17 @@ export class PeerUsage {
         return { address: this.#peers.describe(member), body: reply?.body };
       }),
     );
+  }
+
+  /** Returns the JSON of each node that has answered. Earlier releases do not know the message. */
+  async askKeyUses(): Promise<string[]> {
+    const asked = this.#others().map((member) => this.#peers.ask(member, "node.keyUses"));
+    const replies = await Promise.all(asked);
+    return replies.flatMap((reply) => reply?.body ? new TextDecoder().decode(reply.body) : []);
+  }
+
+  async answerKeyUses(): Promise<Reply> {
+    return { data: {}, body: new TextEncoder().encode(await this.ownKeyUses?.() ?? "[]") };
   }
 
   async answer({ bucket }: JsonObject): Promise<Reply> {

@@ -41,6 +41,7 @@ export function peerRequests(parts: NodeParts): PeerRequests {
   return {
     "node.report": orApplicants(({ data }) => reportSelf(parts, data["isProbe"] === true)),
     "node.usage": forMembers(({ data }) => usage.answer(data)),
+    "node.keyUses": forMembers(() => usage.answerKeyUses()),
     "node.keys": forMembers(({ data }) => parts.keys.answer(data)),
     "node.drain": () => describeDrain(parts),
     "node.needed": ({ data }) => answerNeeded(parts, data),

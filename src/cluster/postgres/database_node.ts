@@ -517,6 +517,7 @@ export class DatabaseNode implements AsyncDisposable {
     },
     "node.inventory": () => ({ inventory: this.#findInventory() }),
     "node.usage": ({ data }) => this.usage.answer(data),
+    "node.keyUses": () => this.usage.answerKeyUses(),
     "node.keys": ({ data }) => this.keys.answer(data),
     "bucket.reads": ({ data }) => this.reads.answer(data),
     "cache.changed": ({ data }) => this.reads.answerChanges(data),

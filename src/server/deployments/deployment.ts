@@ -94,8 +94,8 @@ export interface Cooperation {
   readonly isUnattached?: () => boolean;
   /** Exchanges the uses of caches with the other nodes, for eviction. */
   readonly reads?: Pick<PeerReads, "own" | "ask" | "onChanges" | "announce">;
-  /** Exchanges request counts with the other nodes, for the cache statistics. */
-  readonly usage?: Pick<PeerUsage, "own" | "ask">;
+  /** Exchanges request counts with the other nodes, and the uses of access keys. */
+  readonly usage?: Pick<PeerUsage, "own" | "ask" | "ownKeyUses" | "askKeyUses">;
   /** Compares the master keys with those of the other nodes. */
   readonly keys?: Pick<PeerKeys, "own" | "ask">;
   /** Reports the changes that are made through any node. */

@@ -101,6 +101,10 @@ export const METRIC_GROUPS = {
       "Total declared size in bytes of the response bodies, by access key and user.",
     zs3_access_key_unmeasured_requests_total:
       "Number of requests whose bytes are not counted because a body had no declared size, by access key and user.",
+    zs3_access_key_last_use_time_seconds:
+      "Unix time of the last request, by access key and user, for any number of enabled access keys. Absent if it is unknown. Every node reports the newest time in its cluster.",
+    zs3_access_key_last_write_time_seconds:
+      "Unix time at which an object was last stored successfully, by access key and user. Absent if it is unknown.",
   },
   "Replication": {
     zs3_replication_backlog:

@@ -42,6 +42,7 @@ export class ServerMetrics {
   counting(log: Log): Log {
     return {
       request: (record) => {
+        this.#usage.keyUses.count(record);
         if (POLLED_ENDPOINTS.includes(record.operation)) {
           this.#polls.count(record);
         } else {
@@ -52,6 +53,7 @@ export class ServerMetrics {
         }
         log.request(record);
       },
+      lateSuccess: (record) => this.#usage.keyUses.count(record, true),
       notice: (text) => {
         this.#recent.add({ timeMs: Date.now(), text, isFault: false });
         log.notice(text);

@@ -4,11 +4,13 @@ import type { AccessKeyStats } from "../../api/admin/cache_stats.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { RequestRecord } from "../../base/log.ts";
 import { AccessKeyTable } from "./access_key_table.ts";
+import { KeyUseCounter, type KeyUseList } from "./key_use_table.ts";
 
 /** The counts since the previous collection. */
 export interface UsageBatch {
   readonly accessKeys: readonly AccessKeyStats[];
   readonly buckets: readonly BucketBatch[];
+  readonly keyUses: KeyUseList;
 }
 
 export interface BucketBatch extends Readonly<Omit<BucketCounts, "accessKeys">> {
@@ -40,6 +42,8 @@ const NOT_A_LOOKUP = /(?:^|\/)(?:cas\/[0-9a-f]{32,128}|\.sccache_check)$/;
  * The collector discards the others.
  */
 export class UsageCounter {
+  /** The times of use, which the caller counts separately because polls count there too. */
+  readonly keyUses = new KeyUseCounter();
   #accessKeys = new AccessKeyTable();
   #buckets = new Map<string, BucketCounts>();
 
@@ -70,7 +74,7 @@ export class UsageCounter {
   take(): UsageBatch {
     const buckets = [...this.#buckets]
       .map(([bucket, counts]) => ({ ...counts, bucket, accessKeys: counts.accessKeys.list() }));
-    const batch = { accessKeys: this.#accessKeys.list(), buckets };
+    const batch = { accessKeys: this.#accessKeys.list(), buckets, keyUses: this.keyUses.take() };
     this.#accessKeys = new AccessKeyTable();
     this.#buckets = new Map();
     return batch;

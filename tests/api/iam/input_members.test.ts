@@ -77,8 +77,10 @@ function run(action, identities) {
   try {
     IAM_ACTIONS[action].run({ ...context, input, identities, sealSecret: () => "" });
   } catch (error) {
-    // A removal fails if there is nothing to remove, but only after it has read its members.
-    if (!(error instanceof S3Error && /^(?:Delete|Detach|UpdateAccessKey)/.test(action))) {
+    // These fail if their subject is missing, but only after they have read their members.
+    if (
+      !(error instanceof S3Error && /^(?:Delete|Detach|UpdateAccessKey|GetAccessKey)/.test(action))
+    ) {
       throw error;
     }
   }

@@ -48,7 +48,9 @@ Deno.test("work that fails within the grace period keeps its error status", asyn
 
 Deno.test("slow work is answered with whitespace followed by the result", async () => {
   const { promise, resolve } = Promise.withResolvers<Reply>();
-  const response = (await slowXmlReply(promise, call, [], noHeaders, BEAT_MS)).toResponse();
+  const reply = await slowXmlReply(promise, call, [], noHeaders, BEAT_MS);
+  assert(reply.pending === promise, "the statistics can wait for the outcome");
+  const response = reply.toResponse();
   assertEquals([response.status, response.headers.get("content-type")], [200, "application/xml"]);
   const reader = readerOf(response);
   assertEquals(await readChunks(reader, 3), [XML_DECLARATION, " ", " "]);

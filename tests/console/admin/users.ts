@@ -29,6 +29,7 @@ export async function testUsers(screens: AdminVisit): Promise<void> {
     await visit.sees("No access keys. This user cannot sign in yet.");
     await press("New access key");
     user = await screens.readNewKey();
+    await visit.sees("Last use: unknown · Last write: unknown");
   });
 
   await step("an attached policy takes effect immediately", async () => {
@@ -40,6 +41,7 @@ export async function testUsers(screens: AdminVisit): Promise<void> {
   await step("an access key is deactivated and activated", async () => {
     await press(`Deactivate ${user.keys.accessKeyId}`);
     await visit.sees("Inactive");
+    await visit.sees("Last use: today");
     assertEquals(await tryListing(user), "InvalidAccessKeyId");
     await press(`Activate ${user.keys.accessKeyId}`);
     await visit.seesNo("Inactive");

@@ -13,9 +13,9 @@ export const IAM_ACTION_NAMES: readonly string[] = `
   DeleteGroupPolicy DeleteLoginProfile DeleteOpenIDConnectProvider DeletePolicy
   DeletePolicyVersion DeleteRole DeleteRolePermissionsBoundary DeleteRolePolicy DeleteUser
   DeleteUserPermissionsBoundary DeleteUserPolicy DetachGroupPolicy DetachRolePolicy
-  DetachUserPolicy GetAccountAuthorizationDetails GetAccountSummary GetGroup GetGroupPolicy
-  GetLoginProfile GetOpenIDConnectProvider GetPolicy GetPolicyVersion GetRole GetRolePolicy
-  GetUser GetUserPolicy ListAccessKeys ListAccountAliases ListAttachedGroupPolicies
+  DetachUserPolicy GetAccessKeyLastUsed GetAccountAuthorizationDetails GetAccountSummary GetGroup
+  GetGroupPolicy GetLoginProfile GetOpenIDConnectProvider GetPolicy GetPolicyVersion GetRole
+  GetRolePolicy GetUser GetUserPolicy ListAccessKeys ListAccountAliases ListAttachedGroupPolicies
   ListAttachedRolePolicies ListAttachedUserPolicies ListEntitiesForPolicy ListGroupPolicies
   ListGroups ListGroupsForUser ListInstanceProfilesForRole ListMFADevices
   ListOpenIDConnectProviderTags ListOpenIDConnectProviders ListPolicies ListPolicyTags

@@ -7,7 +7,7 @@ import type { Random } from "../../../base/async/clock.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type { Log } from "../../../base/log.ts";
 import type { Keyring, SignedCaller } from "../../auth/keyring.ts";
-import type { Identities } from "../../access/identities/identities.ts";
+import type { AccessKey, Identities } from "../../access/identities/identities.ts";
 import type { IdentityStore } from "../../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "../openid_config.ts";
 import type { ProviderDocuments } from "../provider_documents.ts";
@@ -16,6 +16,17 @@ import type { Input } from "./input.ts";
 /** The output of an operation as plain data, with AWS's member names. */
 export type Result = { readonly [member: string]: Value };
 export type Value = string | number | boolean | Date | undefined | readonly Value[] | Result;
+
+/** The last request that an access key has signed, and its last successful write of an object. */
+export interface KeyUse {
+  readonly usedMs: number;
+  /** The operation of the last request, if it was recognized. */
+  readonly operation?: string | undefined;
+  readonly wroteMs?: number | undefined;
+}
+
+/** Returns undefined if no use of the access key is known. */
+export type FindKeyUse = (key: Pick<AccessKey, "id" | "createdMs">) => KeyUse | undefined;
 
 /** A request to IAM or STS, with the services that it needs. */
 export interface ServiceCall extends Pick<ActionCall, "input" | "nowMs" | "random"> {
@@ -31,6 +42,8 @@ export interface ServiceCall extends Pick<ActionCall, "input" | "nowMs" | "rando
   readonly findDocuments: () => Promise<ProviderDocuments>;
   /** Looks for changes by hand in the folders of a member's policy, and returns the time after. */
   readonly dateGrants?: ((document: string) => Promise<number>) | undefined;
+  /** Gathers the uses of access keys from all threads and nodes. */
+  readonly readKeyUses?: (() => Promise<FindKeyUse>) | undefined;
 }
 
 export interface ActionCall {
@@ -47,6 +60,9 @@ export interface ActionCall {
    * that access key from a user of the same name.
    */
   readonly isConfigured: (accessKeyId: string) => boolean;
+  readonly region: string;
+  /** Present only for an operation that `showsKeyUses`. */
+  readonly findKeyUse?: FindKeyUse | undefined;
 }
 
 export type ResourceOf = (call: Pick<ActionCall, "input" | "identities" | "caller">) => string;

@@ -1,5 +1,6 @@
 /** Operations on users and their access keys. */
 
+import { IAM_ACTION_NAMES } from "../../access/actions/intended_action.ts";
 import {
   isKeyTaken,
   keyTaken,
@@ -25,7 +26,14 @@ import {
   type ServiceAccount,
   type User,
 } from "../../access/identities/identities.ts";
-import { type ActionCall, actionsAt, actionsOn, type Result, type Subject } from "./action.ts";
+import {
+  type ActionCall,
+  actionsAt,
+  actionsOn,
+  type Result,
+  type Subject,
+  type Target,
+} from "./action.ts";
 import {
   boundaryActions,
   describeHolder,
@@ -44,7 +52,7 @@ import {
   requireNew,
   underPath,
 } from "./results.ts";
-import { invalid } from "./input.ts";
+import { type Input, invalid } from "./input.ts";
 
 type KeyOrAccount = AccessKey & Pick<ServiceAccount, "expiresMs">;
 
@@ -55,7 +63,28 @@ export const USER: Subject<User> = {
     named("User", call.caller.identity?.name ?? call.caller.accessKeyId).resourceOf(call),
 };
 
+/** The user who has the access key in `AccessKeyId`. */
+const KEY_OWNER: Target = {
+  resourceOf: (call) => arnOf("user", findOwned(call)?.user ?? { path: "/", name: "" }),
+};
+
+/** Matches the operations of STS. */
+const STS_OPERATION = /^(?:AssumeRole|Get(?:\w+Token|CallerIdentity|AccessKeyInfo)$)/;
+
 export const USER_ACTIONS = {
+  ...actionsAt(KEY_OWNER, {
+    // As on AWS, an access key without a known use has no date, and "N/A" in the other members.
+    GetAccessKeyLastUsed(call) {
+      const { user, key } = findOwned(call) ?? absent("The access key");
+      const use = call.findKeyUse?.(key);
+      const AccessKeyLastUsed = {
+        ...describeUse(key, call),
+        ServiceName: use === undefined ? "N/A" : serviceOf(use.operation),
+        Region: use === undefined ? "N/A" : call.region,
+      };
+      return { UserName: user.name, AccessKeyLastUsed };
+    },
+  }),
   ...actionsAt({ resourceOf: () => arnOf("user", { path: "/", name: "" }) }, {
     ListUsers: ({ input, identities }) =>
       page(input, "Users", underPath(input, identities.users).map(describeUser)),
@@ -133,7 +162,10 @@ export const USER_ACTIONS = {
       page(
         call.input,
         "AccessKeyMetadata",
-        listKeys(user, call).map((key) => describeKey(user, key, call.nowMs)),
+        listKeys(user, call).map((key) => ({
+          ...describeKey(user, key, call.nowMs),
+          ...describeUse(key, call),
+        })),
       ),
     DeleteAccessKey(user, call) {
       const { identities } = call;
@@ -146,6 +178,38 @@ export const USER_ACTIONS = {
 
 export function describeUser(user: User): Result {
   return describeHolder("User", user);
+}
+
+/** Returns whether the result has the times of use. AWS's own list of access keys has none. */
+export function showsKeyUses(name: string, input: Input): boolean {
+  return name === "GetAccessKeyLastUsed" ||
+    (name === "ListAccessKeys" && input.has("WithServiceAccounts"));
+}
+
+/** Omits an unknown time. `LastWriteDate` is an extension. */
+function describeUse(key: AccessKey, { findKeyUse }: ActionCall): Result {
+  const { usedMs, wroteMs } = findKeyUse?.(key) ?? {};
+  const dateOf = (ms: number | undefined) => ms === undefined ? undefined : new Date(ms);
+  return { LastUsedDate: dateOf(usedMs), LastWriteDate: dateOf(wroteMs) };
+}
+
+function serviceOf(operation = ""): "iam" | "sts" | "s3" {
+  if (STS_OPERATION.test(operation)) return "sts";
+  return IAM_ACTION_NAMES.includes(operation) ? "iam" : "s3";
+}
+
+/** Finds the access key or service account in `AccessKeyId`, with its user. */
+function findOwned(
+  { input, identities }: Pick<ActionCall, "input" | "identities">,
+): { readonly user: User; readonly key: AccessKey } | undefined {
+  const wanted = input.requireString("AccessKeyId");
+  const isWanted = ({ id }: AccessKey): boolean => id === wanted;
+  const account = identities.serviceAccounts?.find(isWanted);
+  const user = identities.users.find(({ id, keys }) =>
+    keys.some(isWanted) || (account?.parent.kind === "user" && account.parent.id === id)
+  );
+  const key = account ?? user?.keys.find(isWanted);
+  return user && key && { user, key };
 }
 
 /** A service account also counts as inactive if it has expired, or while its user is disabled. */

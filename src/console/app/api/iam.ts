@@ -17,6 +17,9 @@ export interface AccessKey {
   readonly id: string;
   readonly created: Date;
   readonly isActive: boolean;
+  /** The times of the last request and of the last stored object, if they are known. */
+  readonly lastUse: Date | undefined;
+  readonly lastWrite: Date | undefined;
 }
 
 /** A newly created access key. The server returns the secret key only once. */
@@ -91,7 +94,13 @@ export async function listKeys(user: string): Promise<readonly AccessKey[]> {
     id: textOf(key, "AccessKeyId"),
     created: new Date(textOf(key, "CreateDate")),
     isActive: textOf(key, "Status") === "Active",
+    lastUse: findDate(textOf(key, "LastUsedDate")),
+    lastWrite: findDate(textOf(key, "LastWriteDate")),
   }));
+}
+
+function findDate(text: string): Date | undefined {
+  return text === "" ? undefined : new Date(text);
 }
 
 export async function createKey(user: string): Promise<NewAccessKey> {

@@ -7,7 +7,7 @@ import { endSession, keyOf } from "../../api/session.ts";
 import { Button } from "../../parts/button.tsx";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
-import { formatDate } from "../../parts/format.ts";
+import { formatDate, formatMinute } from "../../parts/format.ts";
 import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { SetPasswordDialog } from "../password_dialogs.tsx";
@@ -50,7 +50,7 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
       {keys?.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
       <ul class="rules keys">
         {keys?.map((key) => {
-          const { id, created, isActive } = key;
+          const { id, created, isActive, lastUse, lastWrite } = key;
           const isInUse = id === keyOf(client.session);
           return (
             <li key={id}>
@@ -58,6 +58,10 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
                 <code>{id}</code> <small class="hint">created {formatDate(created)}</small>{" "}
                 {isInUse && <span class="badge">This session</span>}
                 {!isActive && <span class="badge">Inactive</span>}
+                <br />
+                <small class="hint">
+                  Last use: {formatUse(lastUse)} · Last write: {formatUse(lastWrite)}
+                </small>
               </span>
               <span class="buttons">
                 {/* Users who deactivated their own session's key could not activate it again. */}
@@ -85,6 +89,10 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
       </ul>
     </section>
   );
+}
+
+function formatUse(date: Date | undefined): string {
+  return date === undefined ? "unknown" : formatMinute(date);
 }
 
 export function NewKey({ id, secret }: iam.NewAccessKey) {
