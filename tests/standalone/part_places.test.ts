@@ -7,6 +7,7 @@
 
 import { assertEquals } from "@std/assert";
 import { S3Error } from "../../src/base/errors.ts";
+import { CatalogUploads } from "../../src/standalone/catalog/catalog_uploads.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import type { PartInfo, UploadInfo, WriteCondition } from "../../src/store/object_store.ts";
@@ -256,4 +257,30 @@ test("aborting an upload removes its file", async (world) => {
   for (const number of [1, 2]) await world.part(number, PART);
   await world.store.abortUpload(targetOf(world.upload));
   assertEquals(world.temps(), []);
+});
+
+test("a shared file stays until its last part is sent again, however far away", async (world) => {
+  for (const number of [1, 9]) await world.part(number, 100);
+  const [shared] = world.temps();
+  await world.part(1, 100, 11);
+  assertEquals(world.temps().length, 2);
+  assertEquals(world.temps().includes(shared), true);
+  await world.part(9, 100, 19);
+  assertEquals(world.temps().length, 2);
+  assertEquals(world.temps().includes(shared), false);
+  await world.completesTo([9], { linked: false });
+});
+
+test("a part loads no more rows than an earlier one", async (world) => {
+  const { listParts } = CatalogUploads.prototype;
+  using stack = new DisposableStack();
+  stack.defer(() => CatalogUploads.prototype.listParts = listParts);
+  let rowsMax = 0;
+  CatalogUploads.prototype.listParts = function (...query) {
+    const rows = listParts.apply(this, query);
+    rowsMax = Math.max(rowsMax, rows.length);
+    return rows;
+  };
+  for (const number of [1, 2, 3, 4, 5, 6, 3, 3]) await world.part(number, 100);
+  assertEquals(rowsMax, 1);
 });

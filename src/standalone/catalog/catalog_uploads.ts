@@ -59,6 +59,13 @@ export class CatalogUploads {
     return this.#rows.get("SELECT * FROM parts WHERE upload = ? AND number = ?", upload, number);
   }
 
+  /** Returns whether the temp file has a part with a number from `first` to `last`. */
+  hasPartIn(upload: string, temp: string, first: number, last: number): boolean {
+    const sql =
+      "SELECT 1 FROM parts WHERE upload = ? AND number BETWEEN ? AND ? AND temp = ? LIMIT 1";
+    return this.#rows.value<number>(sql, upload, first, last, temp) !== undefined;
+  }
+
   /** Returns the names of the temp files of all parts. */
   listPartTemps(): string[] {
     return this.#rows.all<{ temp: string }>("SELECT temp FROM parts").map((row) => row.temp);

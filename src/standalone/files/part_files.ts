@@ -74,12 +74,12 @@ export class PartFiles {
     const file = place.isShared ? this.#shared.get(uploadId) : undefined;
     file?.writing.delete(number);
     if (file?.writing.size === 0) this.#shared.delete(uploadId);
-    await this.#discardUnused(uploadId, place);
+    await this.#discardUnused(uploadId, number, place);
   }
 
   /** Removes the file of a replaced part, unless other parts use it. */
   async discard(part: PartRow): Promise<void> {
-    await this.#discardUnused(part.upload, placeOfPart(part));
+    await this.#discardUnused(part.upload, part.number, placeOfPart(part));
   }
 
   /**
@@ -108,10 +108,14 @@ export class PartFiles {
     return { temp, strideBytes: size, writing: new Set() };
   }
 
-  /** Removes the file unless a stored part or a part in flight uses it. */
-  async #discardUnused(uploadId: string, { temp, isShared }: PartPlace): Promise<void> {
+  /** Removes the file of part `number`, unless a stored part or a part in flight uses it. */
+  async #discardUnused(uploadId: string, number: number, place: PartPlace): Promise<void> {
+    const { temp, isShared } = place;
     if (isShared && this.#shared.has(uploadId)) return;
-    const stored = this.#catalog.read.uploads.listParts(uploadId, 0, LIMITS.partNumberMax);
-    if (!stored.some((part) => part.temp === temp)) await this.discardAll([temp]);
+    const { uploads } = this.#catalog.read;
+    // A file that is in use nearly always has this part or a neighbor, which avoids a long search.
+    if (uploads.hasPartIn(uploadId, temp, number - 1, number + 1)) return;
+    if (isShared && uploads.hasPartIn(uploadId, temp, 1, LIMITS.partNumberMax)) return;
+    await this.discardAll([temp]);
   }
 }
