@@ -71,13 +71,14 @@ export function withDefaultChecksum(
 }
 
 /** Yields the body's chunks, but throws EntityTooLarge at the chunk that exceeds `bytesMax`. */
-export async function* limitBody(body: Body, bytesMax: number): AsyncGenerator<Uint8Array> {
+export function limitBody(body: Body, bytesMax: number): Body {
   let bytes = 0;
-  for await (const chunk of body) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw tooLarge(bytes, bytesMax);
-    yield chunk;
-  }
+  return digested(body, {
+    update(chunk) {
+      bytes += chunk.length;
+      if (bytes > bytesMax) throw tooLarge(bytes, bytesMax);
+    },
+  });
 }
 
 /** Returns EntityTooLarge. `bytes` is the declared size, or the size received so far. */

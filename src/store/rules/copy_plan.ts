@@ -31,14 +31,23 @@ export function copyDigest(
   return { digest, checksum: () => ({ algorithm, value: digest.base64(), type: "FULL_OBJECT" }) };
 }
 
-/** Yields the body unchanged while it updates `digest`. */
+/**
+ * Yields the body unchanged while it updates `digest`. A chunk that the consumer passes to `next`
+ * is returned to the body, which may reuse its buffer.
+ */
 export async function* digested(
   body: AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>,
   digest: Pick<Digest, "update"> | undefined,
 ): AsyncGenerator<Uint8Array> {
-  for await (const chunk of body instanceof Uint8Array ? [body] : body) {
-    digest?.update(chunk);
-    yield chunk;
+  const chunks = body instanceof Uint8Array ? [body].values() : body[Symbol.asyncIterator]();
+  let next = await chunks.next();
+  try {
+    while (next.done !== true) {
+      digest?.update(next.value);
+      next = await chunks.next(yield next.value);
+    }
+  } finally {
+    if (next.done !== true) await chunks.return?.();
   }
 }
 

@@ -23,6 +23,8 @@ export class FormReader {
    * others.
    */
   #buffer: Buffer = Buffer.from(CRLF);
+  /** The body's latest chunk. */
+  #received: Uint8Array | undefined;
   /** The number of bytes that the fields may still use. */
   #budgetBytes = LIMITS.postFieldsBytesMax + CRLF.length;
 
@@ -42,14 +44,20 @@ export class FormReader {
     return this.#skip(at, mark.length);
   }
 
-  /** Streams the bytes before the next `mark`, without counting them against the field limit. */
-  async *streamUntil(mark: Buffer): AsyncGenerator<Uint8Array> {
-    let at = this.#buffer.indexOf(mark);
+  /**
+   * Streams the bytes before the next `mark`, without counting them against the field limit. The
+   * consumer may pass a consumed chunk to `next` to let its buffer be reused.
+   */
+  async *streamUntil(mark: Buffer): AsyncGenerator<Uint8Array, void, Uint8Array | undefined> {
+    const find = searchFor(mark);
+    let at = find(this.#buffer);
     while (at === -1) {
       const ready = this.#skip(this.#buffer.length - partialMarkLength(this.#buffer, mark), 0);
-      if (ready.length > 0) yield ready;
-      await this.#fill();
-      at = this.#buffer.indexOf(mark);
+      // The partial mark is copied, so that only `ready` still refers to the received chunk.
+      this.#buffer = Buffer.from(this.#buffer);
+      const isSpare = ready.length === 0 || (yield ready) === ready;
+      await this.#fill(isSpare ? this.#received : undefined);
+      at = find(this.#buffer);
     }
     const last = this.#skip(at, mark.length);
     if (last.length > 0) yield last;
@@ -92,18 +100,38 @@ export class FormReader {
     if (this.#budgetBytes < 0) throw tooLong();
   }
 
-  async #fill(): Promise<void> {
-    const chunk = await this.#source.next();
+  async #fill(spare?: Uint8Array): Promise<void> {
+    const chunk = await this.#source.next(spare);
     if (chunk.done === true) throw malformed("The form ends before its last boundary.");
-    const { buffer, byteOffset, length } = chunk.value;
+    const { buffer, byteOffset, length } = this.#received = chunk.value;
     const received = Buffer.from(buffer, byteOffset, length);
     this.#buffer = this.#buffer.length === 0 ? received : Buffer.concat([this.#buffer, received]);
   }
 }
 
+/**
+ * Returns Horspool's search for a mark of at most 255 bytes, which usually advances by the mark's
+ * length. Deno's `Buffer.indexOf` visits every byte in JavaScript. No input takes more than linear
+ * time, because the comparison starts with the CR, which a mark has only once.
+ */
+function searchFor(mark: Uint8Array): (bytes: Uint8Array) => number {
+  const last = mark.length - 1;
+  const shifts = new Uint8Array(256).fill(mark.length);
+  mark.subarray(0, last).forEach((byte, index) => shifts[byte] = last - index);
+  return (bytes) => {
+    for (let at = 0; at + last < bytes.length; at += shifts[bytes[at + last] ?? 0] ?? 1) {
+      let matched = 0;
+      while (matched <= last && bytes[at + matched] === mark[matched]) matched++;
+      if (matched > last) return at;
+    }
+    return -1;
+  };
+}
+
 /** Returns the length of the longest suffix of `bytes` that is a proper prefix of `mark`. */
 function partialMarkLength(bytes: Buffer, mark: Buffer): number {
   for (let length = Math.min(bytes.length, mark.length - 1); length > 0; length--) {
+    if (bytes[bytes.length - length] !== mark[0]) continue;
     if (bytes.subarray(bytes.length - length).equals(mark.subarray(0, length))) return length;
   }
   return 0;

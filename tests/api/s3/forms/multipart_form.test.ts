@@ -1,8 +1,11 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import * as fc from "fast-check";
 import { S3Error } from "../../../../src/base/errors.ts";
 import { type Form, openForm } from "../../../../src/api/s3/forms/multipart_form.ts";
+import { computeChecksum, limitBody } from "../../../../src/api/s3/incoming_body.ts";
+import { checksumOf } from "../../../../src/base/hashes/checksum.ts";
 import { LIMITS } from "../../../../src/base/limits.ts";
+import { forEachChunk } from "../../../../src/store/hashed_body.ts";
 
 const encoder = new TextEncoder();
 const BOUNDARY = "----zs3Boundary7MA4YWxk";
@@ -97,6 +100,51 @@ Deno.test("a form is parsed when it arrives byte by byte", async () => {
   const bytes = write([field("key", "k"), file(body)]);
   const form = await openForm(CONTENT_TYPE, cut(bytes, Array.from(bytes, (_, i) => i)));
   assertEquals(await read(form), body);
+});
+
+Deno.test("a form's chunk is returned for reuse only when nothing refers to it", async () => {
+  const pieces = fc.array(content, { maxLength: 20 }).map(concat);
+  let returned = 0;
+  await fc.assert(
+    fc.asyncProperty(
+      pieces,
+      fc.integer({ min: 1, max: 90 }),
+      fc.nat(3),
+      async (body, size, kept) => {
+        const bytes = write([field("key", "k"), file(body), field("late", "x")]);
+        const source = async function* () {
+          for (let at = 0; at < bytes.length; at += size) {
+            if ((yield bytes.slice(at, at + size))?.fill(0xff)) returned++;
+          }
+        };
+        const form = await openForm(CONTENT_TYPE, source());
+        const checked = computeChecksum(limitBody(form.file.body, body.length), "CRC32");
+        const chunks = [];
+        const isReused = () => chunks.length % 4 > kept;
+        await forEachChunk(checked.body, (chunk) => {
+          chunks.push(chunk);
+          if (isReused()) chunks[chunks.length - 1] = Uint8Array.from(chunk);
+        }, isReused);
+        assertEquals(concat(chunks), body);
+        assertEquals(checked.checksum().value, checksumOf("CRC32", body));
+      },
+    ),
+  );
+  assert(returned > 0);
+});
+
+Deno.test("the boundary is found at every offset, after bytes that resemble it", async () => {
+  for (const boundary of ["-", "aaaa", "abab", "x".repeat(70)]) {
+    const mark = `\r\n--${boundary}`;
+    const filler = `${mark.slice(0, -1)}${mark.slice(1)}\r`.repeat(2);
+    for (let length = 0; length <= filler.length; length++) {
+      const body = `${filler.slice(0, length)}!`;
+      const head = `--${boundary}\r\nContent-Disposition: form-data; name="file"\r\n\r\n`;
+      const bytes = concat([head, body, `${mark}--`]);
+      const form = await openForm(`multipart/form-data; boundary=${boundary}`, cut(bytes, []));
+      assertEquals(await read(form), encoder.encode(body));
+    }
+  }
 });
 
 Deno.test("fields after the file and the epilogue are ignored", async () => {
