@@ -22,6 +22,7 @@ import {
   SIGNED_CHUNKS,
   signedFrames,
   streamOf,
+  textOf,
   UNSIGNED_TRAILER,
 } from "./payload_support.ts";
 
@@ -134,6 +135,17 @@ Deno.test("bytes pass without being copied", async () => {
   for await (const chunk of openSent({ body: streamOf([plain]) }).body) {
     assertStrictEquals(chunk, plain);
   }
+});
+
+Deno.test("the chunks of one read are joined, and none is yielded with a wrong signature", async () => {
+  const chunks = ["a".repeat(8192), "b".repeat(8193), "end"];
+  const sent = { mode: SIGNED_CHUNKS, headers: decoded(chunks.join("").length) };
+  const pieces = await Array.fromAsync(openSent({ ...sent, body: signedFrames(chunks) }).body);
+  assertEquals(pieces.map(textOf), [chunks.join("")]);
+
+  const body = signedFrames(chunks).replace("b".repeat(100), "c".repeat(100));
+  const first = openSent({ ...sent, body }).body[Symbol.asyncIterator]().next();
+  assertEquals((await assertRejects(() => first, S3Error)).code, "SignatureDoesNotMatch");
 });
 
 /** Returns a stream that yields `chunks` and then stalls, and records whether it was cancelled. */

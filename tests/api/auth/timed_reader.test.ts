@@ -63,7 +63,7 @@ Deno.test("a small body is read into a buffer of its own size", async () => {
   assertEquals(asked, [5000]);
 });
 
-Deno.test("an aws-chunked body reuses a buffer only when all of its pieces are returned", async () => {
+Deno.test("an aws-chunked body reuses a buffer only when its data is returned", async () => {
   const data = patternBytes(600_000);
   const text = (value: string) => new TextEncoder().encode(value);
   const frames = Array.from({ length: 20 }, (_, n) => data.subarray(30_000 * n, 30_000 * (n + 1)))

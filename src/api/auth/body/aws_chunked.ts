@@ -6,7 +6,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { badFraming, ByteCursor, type ByteSource } from "./byte_cursor.ts";
+import type { ByteSource } from "./byte_source.ts";
 import type { ChunkSignatures } from "./chunk_signatures.ts";
 
 export type Trailers = ReadonlyMap<string, string>;
@@ -19,39 +19,41 @@ export interface ChunkedFraming {
   readonly trailerNames: readonly string[];
 }
 
+const LINE_FEED = 0x0a;
+const CRLF = "\r\n";
+
+/** The part of the framing that the next byte belongs to. The tail follows the last header. */
+type Expected = "header" | "data" | "line end" | "tail";
+
 /**
- * Reads the data of an `aws-chunked` body without copying it. The last bytes of a chunk are
- * returned only after its signature is verified. `read` throws IncompleteBody (bad framing),
- * SignatureDoesNotMatch, InvalidChunkSizeError or MalformedTrailerError.
+ * Reads the data of an `aws-chunked` body. The data of all chunks in one read of the source is
+ * joined in that read's buffer, because each later step has a cost for every piece. The last bytes
+ * of a chunk are returned only after its signature is verified. `read` throws IncompleteBody (bad
+ * framing), SignatureDoesNotMatch, InvalidChunkSizeError or MalformedTrailerError.
  */
 export class AwsChunkedReader implements ByteSource {
-  readonly #cursor: ByteCursor;
+  readonly #source: ByteSource;
   readonly #framing: ChunkedFraming;
+  #expected: Expected = "header";
+  /** The received start of the expected line or tail. */
+  #text = "";
   #chunk: OpenChunk = NO_CHUNK;
   #trailers: Trailers | undefined;
 
+  /** The reader overwrites the bytes that `source` returns. */
   constructor(source: ByteSource, framing: ChunkedFraming) {
-    this.#cursor = new ByteCursor(source);
+    this.#source = source;
     this.#framing = framing;
   }
 
   async read(spare?: Uint8Array): Promise<Uint8Array | undefined> {
-    if (spare !== undefined) this.#cursor.returnView(spare);
     if (this.#trailers !== undefined) return undefined;
-    if (this.#chunk.left === 0) await this.#openChunk();
-    const chunk = this.#chunk;
-    if (chunk.left === 0) {
-      this.#trailers = await this.#readTail();
-      return undefined;
+    for (let wire = await this.#source.read(spare); wire; wire = await this.#source.read(wire)) {
+      const data = this.#decode(wire);
+      if (data.length > 0) return data;
     }
-    const data = await this.#cursor.some(chunk.left);
-    chunk.left -= data.byteLength;
-    chunk.hash?.update(data);
-    if (chunk.left === 0) {
-      this.#checkSignature();
-      await this.#cursor.endOfLine();
-    }
-    return data;
+    this.#trailers = this.#parseTail();
+    return undefined;
   }
 
   /** Returns the trailers. The result is empty until `read` has returned undefined. */
@@ -59,13 +61,54 @@ export class AwsChunkedReader implements ByteSource {
     return this.#trailers ?? new Map();
   }
 
-  async #openChunk(): Promise<void> {
+  /** Consumes all of `wire`, and moves its data to the front. Returns a view of that data. */
+  #decode(wire: Uint8Array): Uint8Array {
+    let size = 0;
+    for (let at = 0; at < wire.length;) {
+      if (this.#expected !== "data") {
+        at = this.#takeText(wire, at);
+        continue;
+      }
+      const data = wire.subarray(at, at + this.#chunk.left);
+      this.#takeData(data);
+      if (at > size) wire.copyWithin(size, at, at + data.length);
+      size += data.length;
+      at += data.length;
+    }
+    return wire.subarray(0, size);
+  }
+
+  #takeData(data: Uint8Array): void {
+    const chunk = this.#chunk;
+    chunk.left -= data.length;
+    chunk.hash?.update(data);
+    if (chunk.left > 0) return;
+    this.#checkSignature();
+    this.#expected = "line end";
+  }
+
+  /** Consumes the bytes from `start` that belong to the expected line or tail. Returns their end. */
+  #takeText(wire: Uint8Array, start: number): number {
+    const feed = this.#expected === "tail" ? -1 : wire.indexOf(LINE_FEED, start);
+    const end = feed === -1 ? wire.length : feed + 1;
+    if (this.#text.length + end - start > TEXT_BYTES_MAX[this.#expected]) throw badFraming();
+    this.#text += latin1(wire, start, end);
+    if (feed === -1) return end;
+    const line = this.#text;
+    this.#text = "";
+    if (!line.endsWith(CRLF)) throw badFraming();
+    if (this.#expected === "header") this.#openChunk(line.slice(0, -CRLF.length));
+    else this.#expected = "header";
+    return end;
+  }
+
+  #openChunk(header: string): void {
     const { signatures } = this.#framing;
-    const line = await this.#cursor.line(LIMITS.chunkHeaderBytesMax);
-    const { size, signature } = parseChunkHeader(line, signatures !== undefined);
+    const { size, signature } = parseChunkHeader(header, signatures !== undefined);
     if (size > 0 && signatures !== undefined) checkNotLast(this.#chunk.size);
     const hash = signatures && createHash("sha256");
     this.#chunk = { size, left: size, signature, hash };
+    this.#expected = size === 0 ? "tail" : "data";
     if (size === 0) this.#checkSignature();
   }
 
@@ -74,13 +117,32 @@ export class AwsChunkedReader implements ByteSource {
     if (hash !== undefined) this.#framing.signatures?.checkChunk(hash.digest("hex"), signature);
   }
 
-  async #readTail(): Promise<Trailers> {
+  #parseTail(): Trailers {
     const { hasTrailer, trailerNames, signatures } = this.#framing;
-    const tail = await this.#cursor.rest(LIMITS.trailerBytesMax);
-    if (hasTrailer) return parseTrailers(tail, trailerNames, signatures);
-    if (tail === "\r\n") return new Map();
+    if (this.#expected !== "tail") throw badFraming();
+    if (hasTrailer) return parseTrailers(this.#text, trailerNames, signatures);
+    if (this.#text === CRLF) return new Map();
     throw badFraming();
   }
+}
+
+/** The length of the longest text in each part of the framing, including its CRLF. */
+const TEXT_BYTES_MAX: Readonly<Record<Expected, number>> = {
+  "header": LIMITS.chunkHeaderBytesMax,
+  "data": 0,
+  "line end": CRLF.length,
+  "tail": LIMITS.trailerBytesMax,
+};
+
+/** Decodes a few bytes, for which a Buffer would cost more than the loop. */
+function latin1(bytes: Uint8Array, start: number, end: number): string {
+  let text = "";
+  for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
+  return text;
+}
+
+function badFraming(): S3Error {
+  return new S3Error("IncompleteBody", { message: "The body has invalid aws-chunked framing." });
 }
 
 interface ChunkHeader {

@@ -5,7 +5,7 @@
 
 import { systemTimers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { ByteSource } from "./byte_cursor.ts";
+import type { ByteSource } from "./byte_source.ts";
 
 /**
  * Returns the whole body as one chunk. `read` throws IncompleteBody if the client disconnects or

@@ -5,7 +5,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { SLOW_READ_BYTES } from "../../../base/http/read_pace.ts";
 import { bodyReadBytes } from "../../../base/memory.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
-import type { ByteSource } from "./byte_cursor.ts";
+import type { ByteSource } from "./byte_source.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 
 /** The size of the next read, which must never decrease for the reason given at `bodyReadBytes`. */

@@ -9,7 +9,7 @@ import {
 } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { AwsChunkedReader, type Trailers } from "./aws_chunked.ts";
-import type { ByteSource } from "./byte_cursor.ts";
+import type { ByteSource } from "./byte_source.ts";
 import type { DeclaredBody, PayloadMode } from "./declared_body.ts";
 import type { ChunkSignatures } from "./chunk_signatures.ts";
 import type { DeclaredChecksum } from "./declared_checksum.ts";
