@@ -12,7 +12,7 @@ import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { PartRow, TextRange, VersionRow } from "../store/rows/catalog_rows.ts";
 import type { CheckPoint, CheckSummary, CheckWatch } from "../jobs/maintenance/check.ts";
-import type { FileBlob } from "./objects/file_blobs.ts";
+import type { FileBlob } from "./objects/file_blob.ts";
 import type { CatalogChange } from "./catalog/catalog.ts";
 import { MISSING_MS_MAX } from "./catalog/catalog_removals.ts";
 import { RESCAN_BATCH } from "./catalog/catalog_session.ts";

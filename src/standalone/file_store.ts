@@ -14,7 +14,8 @@ import { catalogPath, lockDataDir, requireStandalone } from "../base/disk/data_d
 import { findUnsupportedError } from "../base/disk/data_dir_support.ts";
 import type { DiskNames } from "../base/disk/disk_names.ts";
 import { DiskReserve } from "../base/disk/disk_reserve.ts";
-import { type FileBlob, FileBlobs } from "./objects/file_blobs.ts";
+import type { FileBlob } from "./objects/file_blob.ts";
+import { FileBlobs } from "./objects/file_blobs.ts";
 import { FileIndex } from "./file_index.ts";
 import { completeContext, type FileStoreContext } from "./objects/file_store_context.ts";
 import { FileTree, type FileTreeOptions, openFileTree } from "./files/file_tree.ts";

@@ -29,7 +29,7 @@ import type { FileStoreContext } from "../objects/file_store_context.ts";
 import { BUCKET_TEMP } from "../files/temp_files.ts";
 import type { ServedFolder } from "../files/bucket_places.ts";
 import type { LastRemovals } from "../objects/service_times.ts";
-import type { FileBlob } from "../objects/file_blobs.ts";
+import type { FileBlob } from "../objects/file_blob.ts";
 import { withAttributes } from "../objects/restored_blob.ts";
 import { type FolderEntry, type Omission, USUAL_FOLDER_MODE } from "../../store/folder_tree.ts";
 import { askEach, look, LOOKUP_BATCH } from "../../base/disk/lookups.ts";

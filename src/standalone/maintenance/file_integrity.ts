@@ -4,7 +4,7 @@ import { parentOf } from "../../base/disk/paths.ts";
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { FileReconciler } from "../objects/file_reconciler.ts";
-import type { FileBlob } from "../objects/file_blobs.ts";
+import type { FileBlob } from "../objects/file_blob.ts";
 import type { FileStoreContext } from "../objects/file_store_context.ts";
 import { keyToPath } from "../files/key_path.ts";
 import type { FileHasher } from "./file_hasher.ts";

@@ -7,30 +7,21 @@ import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { BlobGone, type Blobs, type BlobTarget, type ReadPurpose } from "../../store/blobs.ts";
-import { findHashedFile, type ObjectFile, recordDamage, requireSound } from "./object_file.ts";
-import { createWholeCheck, FileVerifier, requireSameStart } from "./read_verifier.ts";
+import { findHashedFile, recordDamage, requireSound } from "./object_file.ts";
+import { FileVerifier } from "./read_verifier.ts";
 import type { WantedFile } from "./sums_learner.ts";
 import { allSettled } from "../../base/async/concurrency.ts";
 import { discardChunks, openChunkStream } from "../../base/http/chunk_stream.ts";
-import { hashStateOf, NOT_HASHED } from "../../store/etag_hash.ts";
 import { multipartEtag } from "../../store/rules/multipart.ts";
-import { ADOPTED_HASH_BYTES_MAX } from "./file_reconciler.ts";
-import type { PartRow } from "../../store/rows/catalog_rows.ts";
-import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
-import type { HotObject } from "../catalog/hot_objects.ts";
 import { FileBuckets } from "./file_buckets.ts";
-import { BytesObject, FileObject } from "../files/file_object.ts";
 import { hashFile } from "../files/file_hash.ts";
-import type { Content } from "../files/sums/sum_store.ts";
 import { FileReader } from "../files/file_reader.ts";
 import { isProtected } from "../files/protected_files.ts";
-import { checksDownloads, type FileStoreContext } from "./file_store_context.ts";
+import type { FileStoreContext } from "./file_store_context.ts";
 import {
-  errorCodeOf,
   type FileAccess,
   isMissing,
   type OpenFile,
-  openToRead,
   WRITE_BUFFER_BYTES,
 } from "../../base/disk/files.ts";
 import type {
@@ -43,7 +34,6 @@ import type {
 } from "../../store/object_store.ts";
 import { inheritAccess } from "../files/folder_access.ts";
 import { findAccessOfCopy } from "../files/private_folders.ts";
-import type { PartName } from "../files/part_files.ts";
 import {
   findJoined,
   type PartPlace,
@@ -56,46 +46,19 @@ import {
 import { openPartsMd5 } from "./parts_md5.ts";
 import { receiveBody, type ReceiveOptions } from "./receive.ts";
 import { backdatedMtime, RESTORED } from "../files/temp_files.ts";
-import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
-import { endsWithTrailer, NEWLINE } from "../../store/encryption/trailer.ts";
-import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import { look } from "../../base/disk/lookups.ts";
 import {
   beginCopy,
   dateFile,
   endCopy,
   linkFile,
-  readObject,
   renameFile,
   setAccess,
 } from "../files/file_steps.ts";
 import { checkPathLength } from "../files/new_paths.ts";
-
-export type FileBlob =
-  | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer>; readonly hot?: HotObject }
-  | ObjectFile
-  /** A temp file, with the mtime that the key's file will have. */
-  | {
-    readonly kind: "temp";
-    readonly temp: string;
-    readonly mtime: number;
-    /** The file's last byte, if it is known without a read. */
-    readonly lastByte?: number | undefined;
-    /** The parts of which the file was joined. */
-    readonly parts?: readonly Content[] | undefined;
-  }
-  | PartBlob;
-
-type StoredBlob = Exclude<FileBlob, { kind: "bytes" }>;
-
-export interface PartBlob {
-  readonly kind: "part";
-  readonly row: Pick<PartRow, "number" | "size" | "temp">;
-  /** The MD5 of the part's stored bytes, once the part is recorded. */
-  readonly md5?: string;
-  /** The reserved range of the part file, which is held until the part is recorded. */
-  readonly held?: { readonly name: PartName; readonly place: PartPlace };
-}
+import { type FileBlob, type PartBlob, pathOfBlob } from "./file_blob.ts";
+import { BlobReader } from "./blob_reader.ts";
 
 /** The destination of a body that a worker receives. */
 export interface BodyPlace {
@@ -124,6 +87,7 @@ export function receivedBlob(
 export class FileBlobs implements Blobs<FileBlob> {
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
+  readonly #reader: BlobReader;
 
   readonly #noteFailure = (error: unknown): never => {
     this.#context.probe.noteFailure();
@@ -133,6 +97,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   constructor(context: FileStoreContext) {
     this.#context = context;
     this.#buckets = new FileBuckets(context);
+    this.#reader = new BlobReader(context);
   }
 
   async write(target: BlobTarget, body: Body): Promise<{ blob: FileBlob; digest: BodyDigest }> {
@@ -184,18 +149,18 @@ export class FileBlobs implements Blobs<FileBlob> {
   async copy(source: FileBlob, to: KeyAddress): Promise<FileBlob> {
     await this.#prepare(to);
     if (source.kind === "bytes") return source;
-    const { files, tree } = this.#context;
-    const path = this.#pathOf(source);
+    const { files, tree, temps } = this.#context;
+    const path = pathOfBlob(temps, source);
     const size = (await look(() => files.stat(path)))?.size;
     const seen = source.kind === "file" ? source.stat : undefined;
     if (size === undefined || (seen !== undefined && seen.size !== size)) throw new BlobGone();
     const row = source.kind === "file" ? source.hot?.row ?? source.noncurrent : undefined;
     if (size <= INLINE_BODY_BYTES_MAX) {
       const { bucket, key } = row ?? to;
-      return { kind: "bytes", bytes: await this.#readSmall({ bucket, key, size }, source) };
+      return { kind: "bytes", bytes: await this.#reader.readSmall({ bucket, key, size }, source) };
     }
     const hashed = source.kind === "file" ? findHashedFile(source) : undefined;
-    using readable = await this.#open(source, row);
+    using readable = await this.#reader.openFile(source, row);
     const verify = async (): Promise<void> => {
       if (hashed === undefined) return;
       const verifier = new FileVerifier(this.#context, hashed, "verification");
@@ -213,7 +178,7 @@ export class FileBlobs implements Blobs<FileBlob> {
         // A write to a longer key moves the file, and puts a directory in its place.
         throw isMissing(error) ? new BlobGone() : error;
       }
-      if (!await this.#isThere(source)) throw new BlobGone();
+      if (!await this.#reader.isThere(source)) throw new BlobGone();
       if ((await tree.run(to.bucket, endCopy, temp, inherited))?.size !== size) {
         throw new BlobGone();
       }
@@ -234,8 +199,9 @@ export class FileBlobs implements Blobs<FileBlob> {
     const { files, tree } = this.#context;
     // The journal cannot record an access, so a small copy needs a temp file too.
     const fill = async (path: string): Promise<void> => {
-      if (blob.kind !== "bytes") await tree.run(to.bucket, renameFile, this.#pathOf(blob), path);
-      else {
+      if (blob.kind !== "bytes") {
+        await tree.run(to.bucket, renameFile, pathOfBlob(this.#context.temps, blob), path);
+      } else {
         using file = await files.openWritable(path);
         await file.write(blob.bytes);
       }
@@ -280,60 +246,16 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (blob.kind !== "temp" || blob.parts === undefined) return;
     const partSizes = blob.parts.map(({ size }) => size);
     const size = partSizes.reduce((sum, size) => sum + size, 0);
-    const found = await hashFile(this.#context.files, this.#pathOf(blob), size, { partSizes });
+    const found = await hashFile(this.#context.files, pathOfBlob(this.#context.temps, blob), size, {
+      partSizes,
+    });
     if (found === multipartEtag(blob.parts.map(({ hash }) => hash))) return;
     const message = "A part was damaged on the server's disk; upload the parts again.";
     throw new S3Error("InvalidPart", { message });
   }
 
   open(info: ObjectInfo, blob: FileBlob, purpose: ReadPurpose = "download"): Promise<OpenObject> {
-    return blob.kind === "bytes"
-      ? Promise.resolve(new BytesObject(info, blob.bytes))
-      : this.#openFile(info, blob, purpose);
-  }
-
-  async #openFile(info: ObjectInfo, blob: StoredBlob, purpose: ReadPurpose): Promise<OpenObject> {
-    const { bucket, key, size } = info;
-    this.#context.watches.noteOpen(bucket);
-    if (size > READ_WHOLE_BYTES_MAX) {
-      const disk = this.#context.tree.disks.of(bucket);
-      const file = await this.#open(blob, info);
-      try {
-        const verifier = blob.kind === "file"
-          ? await this.#findVerifier(info, blob, purpose)
-          : undefined;
-        return new FileObject(info, file, { verifier, disk });
-      } catch (error) {
-        file.close();
-        throw error;
-      }
-    }
-    const bytes = await this.#readSmall({ bucket, key, size }, blob);
-    if (blob.kind === "file" && blob.hot) {
-      this.#context.catalog.read.hot.cacheBytes(blob.hot, bytes);
-    }
-    return new BytesObject(info, bytes);
-  }
-
-  async #findVerifier(
-    { bucket, key, size }: ObjectInfo,
-    blob: ObjectFile,
-    purpose: ReadPurpose,
-  ): Promise<FileVerifier | undefined> {
-    const context = this.#context;
-    const isChecked = purpose === "download"
-      ? checksDownloads(context, bucket)
-      : purpose !== "comparison";
-    if (!isChecked && !blob.hasGrown) return undefined;
-    const file = findHashedFile(blob);
-    if (file === undefined) {
-      const info = blob.hot?.info;
-      if (info && hashStateOf(info) === NOT_HASHED) this.wantSums({ bucket, key, offset: 0 });
-      return undefined;
-    }
-    // Only the hash tells an append from a longer rewrite in place.
-    if (blob.hasGrown && size <= ADOPTED_HASH_BYTES_MAX) await requireSameStart(context, file);
-    return new FileVerifier(context, file, purpose);
+    return this.#reader.open(info, blob, purpose);
   }
 
   hashesParts(size: number): boolean {
@@ -360,19 +282,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   looksEncrypted(blob: FileBlob): boolean | Promise<boolean> {
-    if (blob.kind === "bytes") return endsWithTrailer(blob.bytes);
-    if (blob.kind === "temp" && (blob.lastByte ?? NEWLINE) !== NEWLINE) return false;
-    return this.#endsWithTrailer(this.#pathOf(blob));
-  }
-
-  async #endsWithTrailer(path: string): Promise<boolean> {
-    const { files } = this.#context;
-    const start = ((await look(() => files.stat(path)))?.size ?? 0) - TRAILER_BYTES;
-    using file = start < 0 ? undefined : await openToRead(files, path);
-    file?.seekSync(start);
-    const tail = new Uint8Array(TRAILER_BYTES);
-    // The first read updates the access time, and so can wait for the file system's journal.
-    return await file?.read(tail) === TRAILER_BYTES && endsWithTrailer(tail);
+    return this.#reader.looksEncrypted(blob);
   }
 
   async discard(blob: FileBlob): Promise<void> {
@@ -503,7 +413,7 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   async #append(to: UploadAddress, row: PartBlob["row"], target: OpenFile): Promise<void> {
     const { temp, offset } = placeOfPart(row);
-    using source = await this.#open({ kind: "temp", temp, mtime: 0 }).catch((error) => {
+    using source = await this.#reader.openFile({ kind: "temp", temp, mtime: 0 }).catch((error) => {
       const stored = this.#context.catalog.read.uploads.findPart(to.uploadId, row.number);
       throw error instanceof BlobGone && stored?.temp === temp ? partsRemoved() : error;
     });
@@ -515,90 +425,5 @@ export class FileBlobs implements Blobs<FileBlob> {
       await target.write(buffer.subarray(0, count));
       left -= count;
     }
-  }
-
-  /** Reads and verifies a small object. */
-  async #readSmall(
-    object: Pick<ObjectInfo, "bucket" | "key" | "size">,
-    blob: StoredBlob,
-  ): Promise<Uint8Array<ArrayBuffer>> {
-    const { tree } = this.#context;
-    const file = blob.kind === "file" ? findHashedFile(blob) : undefined;
-    const verify = file && createWholeCheck(this.#context, file);
-    const read = (path: string) =>
-      tree.disks.of(object.bucket).measure(
-        object.size,
-        () => tree.run(object.bucket, readObject, path, object),
-      );
-    const bytes = await this.#access(blob, read, object, { isHashCompared: verify !== undefined });
-    await verify?.(bytes);
-    return bytes;
-  }
-
-  async #open(blob: StoredBlob, target?: KeyAddress): Promise<OpenFile> {
-    const open = (path: string) => openToRead(this.#context.files, path);
-    return await this.#access(blob, open, target, { release: (file) => file.close() });
-  }
-
-  /**
-   * Opens the blob's file with `open`. Throws BlobGone unless the file belonged to the blob's
-   * version. On a separate disk it does if the version is current when the call is queued.
-   * `release` receives a result that is not returned.
-   */
-  async #access<T>(
-    blob: StoredBlob,
-    open: (path: string) => T | undefined | Promise<T | undefined>,
-    target: KeyAddress | undefined,
-    { isHashCompared, release }: { isHashCompared?: boolean; release?: (value: T) => void },
-  ): Promise<T> {
-    let opening: ReturnType<typeof open>;
-    try {
-      opening = open(this.#pathOf(blob));
-      const isThere = this.#isThere(blob, isHashCompared);
-      const value = await opening;
-      if (!await isThere || value === undefined) throw new BlobGone();
-      return value;
-    } catch (error) {
-      await Promise.resolve(opening).then((value) => value && release?.(value), () => {});
-      if (error instanceof BlobGone) throw error;
-      // A write to a longer key may just have moved the file, and put a directory in its place.
-      if (errorCodeOf(error) === "EISDIR" || !await this.#isThere(blob)) throw new BlobGone();
-      throw target ? await look(() => this.#context.tree.explainReadError(target, error)) : error;
-    }
-  }
-
-  /**
-   * Returns whether a file that was just opened still belongs to the blob's version. A caller that
-   * compares the hash notices a replaced file by itself, which saves a system call.
-   */
-  #isThere(blob: FileBlob, isHashCompared: boolean = false): boolean | Promise<boolean> {
-    if (blob.kind !== "file") return true;
-    const { read } = this.#context.catalog;
-    if (blob.hot !== undefined) {
-      return read.isCurrent(blob.hot) && (isHashCompared || this.#isSameFile(blob));
-    }
-    const row = blob.noncurrent;
-    return row === undefined || read.findVersionAt(row.bucket, row.key, row.id)?.etag === row.etag;
-  }
-
-  /**
-   * Returns whether the path still has the file that the lookup saw, which may have grown. A rename
-   * or another program replaces a file before its row changes. Never rejects.
-   */
-  async #isSameFile(blob: ObjectFile): Promise<boolean> {
-    const { path, stat: seen, hot } = blob;
-    if (seen === undefined) return true;
-    try {
-      const now = await look(() => this.#context.files.stat(path));
-      blob.hasGrown = now?.size !== hot?.row.size;
-      return now !== undefined && isUnchangedOrGrown(seen, now);
-    } catch {
-      return false; // The next attempt's lookup reports a disk that keeps failing.
-    }
-  }
-
-  #pathOf(blob: StoredBlob): string {
-    if (blob.kind === "file") return blob.path;
-    return this.#context.temps.path(blob.kind === "part" ? blob.row.temp : blob.temp);
   }
 }

@@ -13,7 +13,7 @@ import {
   type ObjectRow,
   type VersionRow,
 } from "../../store/rows/catalog_rows.ts";
-import type { FileBlob } from "./file_blobs.ts";
+import type { FileBlob } from "./file_blob.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { toTempFile } from "./restored_blob.ts";

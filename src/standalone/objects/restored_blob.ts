@@ -14,7 +14,7 @@ import { type FileAccess, isUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import type { FileAttributes } from "../../jobs/import_contract.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
-import type { FileBlob } from "./file_blobs.ts";
+import type { FileBlob } from "./file_blob.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import type { FileTree } from "../files/file_tree.ts";

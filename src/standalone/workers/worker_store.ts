@@ -5,7 +5,8 @@
 
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Blobs, BlobTarget } from "../../store/blobs.ts";
-import { type FileBlob, FileBlobs } from "../objects/file_blobs.ts";
+import type { FileBlob } from "../objects/file_blob.ts";
+import { FileBlobs } from "../objects/file_blobs.ts";
 import type { FileStoreContext } from "../objects/file_store_context.ts";
 import { receiveBody } from "../objects/receive.ts";
 import { encryptionOfNew } from "../../store/encryption/bucket_encryption.ts";
