@@ -15,6 +15,7 @@ import { md5, patternBytes } from "../../support/bytes.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { expectFaults } from "../../support/internal_errors.ts";
+import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { ScrubbedServer } from "../../support/programs/scrubbed_server.ts";
 import { seedsToRun } from "../../support/random_work.ts";
 import { SeededRandom } from "../../support/seed.ts";
@@ -253,5 +254,40 @@ for (const seed of seedsToRun([1, 2])) {
       assertEquals(md5(reply.bytes), md5(bytes), key);
     }
     assertEquals((await server.status()).scrub.repairedCount, current.length);
+  });
+
+  Deno.test(`a damaged entry of a cache is a miss in every protocol: seed ${seed}`, async () => {
+    const random = new SeededRandom(seed);
+    await using dir = await TempDir.make();
+    await using server = await ScrubbedServer.start(dir.path);
+    const port = `--port=${new URL(server.url).port}`;
+    const created = await runInProcess(["cache", "create", "ci", "--size=1G", "--json", port]);
+    const headers = { authorization: `Bearer ${JSON.parse(created.output).writeToken}` };
+    const writers = {
+      token: (path, body) =>
+        receive(new Request(server.url + path, { method: "PUT", body, headers })),
+      put: (path, bytes) => server.put(path, bytes),
+      parts: (path, bytes) => server.putInParts(path, [bytes]),
+    };
+    const entries = [];
+    for (const folder of ["plain", "v1/cache", "v8/artifacts", "cas"]) {
+      for (const write of Object.values(writers)) {
+        const bytes = patternBytes(1 + random.below(random.pick([2e5, 2e6])), entries.length);
+        const path = `/ci/${folder}/${hash("sha256", bytes)}`;
+        await write(path, bytes);
+        const { received } = await receive(new Request(server.url + path, { headers }));
+        assert(received.equals(bytes), path);
+        entries.push({ path, at: random.below(bytes.length) });
+      }
+    }
+    await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
+    for (const { path, at } of entries) {
+      await flipByte(server.dataDir + path, at);
+      const request = random.pick([
+        new Request(server.url + path, { headers }),
+        await signer.sign(server.url + path, { headers: { range: `bytes=${at}-${at}` } }),
+      ]);
+      assertEquals((await receive(request)).status, 404, `${path}, damaged at ${at}`);
+    }
   });
 }

@@ -22,10 +22,8 @@ export async function openVerified(
 ): Promise<OpenObject> {
   const { operation, services: { store } } = call;
   for (let attempt = 1; attempt <= OPENS_MAX; attempt++) {
-    const object = await store.open(operation, readReaderKey(call)).catch(async (error) => {
-      if (isUnsound(error) && isCacheRead(call)) await requireSoundEntry(store, operation);
-      throw error;
-    });
+    const object = await store.open(operation, readReaderKey(call))
+      .catch((error) => failRead(call, error));
     const isSmall = object.info.size <= READ_WHOLE_BYTES_MAX; // Opening has verified it.
     if (!isCacheRead(call) || (isSmall && !MANIFESTS.test(operation.key))) return object;
     using opened = new DisposableStack();
@@ -36,6 +34,13 @@ export async function openVerified(
     return object;
   }
   throw new S3Error("NoSuchKey", { message: "The entry is replaced too often to verify it." });
+}
+
+/** Rethrows the error of a read, but throws NoSuchKey if it concerns a cache's damaged entry. */
+export async function failRead(call: ReadCall, error: unknown): Promise<never> {
+  const { operation, services: { store } } = call;
+  if (isUnsound(error) && isCacheRead(call)) await requireSoundEntry(store, operation);
+  throw error;
 }
 
 /** Returns false if the entry was replaced, because that proves nothing about the open version. */

@@ -25,7 +25,7 @@ import {
 } from "./object_headers.ts";
 import { refuseUnsupported } from "./object_meta.ts";
 import { readSliceRequest, sliceObject, type SliceRequest } from "./object_slice.ts";
-import { openVerified } from "../caches/open_verified.ts";
+import { failRead, openVerified } from "../caches/open_verified.ts";
 import { addReplicationHeaders } from "../replication/read_headers.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
 import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
@@ -45,10 +45,9 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   const plan = planRead(call, object.info, wanted);
   await completeRead("ObjectAccessed:Get", call, object.info, plan.headers);
   const body = object.body(plan.range);
-  return new Reply(
-    body instanceof ReadableStream ? await preloadBody(body, plan.length) : body,
-    plan,
-  );
+  if (!(body instanceof ReadableStream)) return new Reply(body, plan);
+  const preloaded = await preloadBody(body, plan.length).catch((error) => failRead(call, error));
+  return new Reply(preloaded, plan);
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html */
