@@ -40,15 +40,20 @@ export interface Keeping {
   readonly evicted: readonly string[];
   /** Deletes kept files of the previous backup if the new one needs their space. */
   makeRoom(): Promise<unknown>;
-  /**
-   * Returns whether the disk can spare `bytes` for further copies in place of hard links, when such
-   * copies already take `heldBytes`.
-   */
-  claimRoom(bytes: number, heldBytes: number): boolean;
+  /** Returns whether the disk can spare `bytes` for further copies in place of hard links. */
+  claimRoom(bytes: number, usage: CopiesUsage): boolean;
   /** Returns whether uploads need the space that such copies already take. */
-  needsRoomOf(heldBytes: number): boolean;
+  needsRoomOf(usage: CopiesUsage): boolean;
   /** Whether `keepMs` is 0 only because the disk has filled up. */
   readonly isOutOfRoom?: boolean;
+}
+
+/** The use of a disk that has both served folders and their backup. */
+export interface CopiesUsage {
+  /** The size of the backup's copies that hard links could replace. */
+  readonly heldBytes: number;
+  /** The size of the current files of all buckets on that disk. */
+  readonly liveBytes: number;
 }
 
 export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {

@@ -9,8 +9,6 @@ import { catalogPath } from "../../base/disk/data_dir.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
 import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
-import { unlessThrown } from "../../base/errors.ts";
-import { DAY_MS } from "../../base/quantities.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
 import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
@@ -39,8 +37,6 @@ interface Loss {
 }
 
 const NO_ROOM = `, and ${KEPT_FOLDER} has no room for the missing files`;
-/** The greatest age of a regular job's output at its last backup. It allows for a monthly job. */
-const OUTPUT_AGE_MS_MAX = 40 * DAY_MS;
 
 export class BackupLosses {
   readonly #context: BackupContext;
@@ -72,27 +68,30 @@ export class BackupLosses {
   }
 
   /**
-   * Throws StartError if a bucket was emptied by hand, and some of its files would be deleted for
-   * good. `isDropped` receives the absolute path of a file in the previous backup.
+   * Returns the buckets that have lost most of their files by hand, of which the backup would drop
+   * some. `isDropped` receives the absolute path of a file in the previous backup.
    */
-  async requireKept(isDropped: (path: string) => boolean): Promise<void> {
-    const { files, previous } = this.#context;
-    if (previous === undefined) return;
-    const refusals: StartError[] = [];
+  async findEmptied(isDropped: (path: string) => boolean): Promise<Map<string, Loss>> {
+    const { previous } = this.#context;
+    const emptied = new Map<string, Loss>();
     for (const bucket of this.#replacements.keys()) {
-      if (!this.#isGuarded(previous, bucket)) continue;
-      const { absent, total } = await this.#findAbsent(previous, bucket);
-      if (2 * absent.length <= total || !absent.some(({ path }) => isDropped(path))) continue;
-      // Files that arrive after a refusal do not answer it. The record goes with that backup.
-      const refusal = `${previous.tree.dataDir}/.index/refused-${bucket}`;
-      if (!files.stat(refusal) && await this.#isReplacedOutput(previous, bucket, absent)) continue;
-      await this.#requireMoved(previous, bucket, { absent, total }, NO_ROOM).catch((error) => {
-        if (!(error instanceof StartError)) throw error;
-        unlessThrown(Error, () => files.create(refusal).close());
-        refusals.push(error);
-      });
+      if (previous === undefined || !this.#isGuarded(previous, bucket)) continue;
+      const loss = await this.#findAbsent(previous, bucket);
+      const { absent, total } = loss;
+      if (2 * absent.length > total && absent.some(({ path }) => isDropped(path))) {
+        emptied.set(bucket, loss);
+      }
     }
-    if (refusals[0] !== undefined) throw refusals[0];
+    return emptied;
+  }
+
+  /** Throws StartError if `findEmptied` returns a bucket whose files have not merely moved. */
+  async requireKept(isDropped: (path: string) => boolean): Promise<void> {
+    const { previous } = this.#context;
+    if (previous === undefined) return;
+    for (const [bucket, loss] of await this.findEmptied(isDropped)) {
+      await this.#requireMoved(previous, bucket, loss, NO_ROOM);
+    }
   }
 
   /**
@@ -109,28 +108,6 @@ export class BackupLosses {
       const path = target.tree.records.replacementPath(bucket);
       await replaceFile(files, path, isFinal ? id : provisional);
     }
-  }
-
-  /**
-   * Returns whether a job seems to have replaced its output under new names, as a nightly dump
-   * does: most absent files were recent, and new files have at least half their size.
-   */
-  async #isReplacedOutput(
-    previous: Previous,
-    bucket: string,
-    absent: readonly FoundFile[],
-  ): Promise<boolean> {
-    const { files, target } = this.#context;
-    const recentMs = this.#findBackupMs(previous) - OUTPUT_AGE_MS_MAX;
-    const old = absent.filter(({ path }) => (files.stat(path)?.mtimeMs ?? 0) < recentMs);
-    if (2 * old.length >= absent.length) return false;
-    const shrinkage = await this.#measure(this.#walk(previous.tree, bucket)) -
-      await this.#measure(this.#walk(target.tree, bucket));
-    return 2 * shrinkage <= await this.#measure(absent);
-  }
-
-  #findBackupMs({ tree }: Previous): number {
-    return this.#context.files.statExpected(catalogPath(tree.dataDir))?.mtimeMs ?? 0;
   }
 
   #isSuspect(previous: Previous, bucket: string): boolean {
@@ -162,11 +139,12 @@ export class BackupLosses {
   /** Throws StartError if most of the bucket's files have not arrived anywhere else. */
   async #requireMoved(previous: Previous, bucket: string, loss: Loss, detail = ""): Promise<void> {
     const lost = await this.#countUnmoved(previous, loss.absent);
-    if (2 * lost > loss.total) throw await this.#refusal(previous, bucket, lost, loss, detail);
+    if (2 * lost > loss.total) throw this.#refusal(previous, bucket, lost, loss, detail);
   }
 
   async #findAbsent(previous: Previous, bucket: string): Promise<Loss> {
-    const backedUpMs = this.#findBackupMs(previous);
+    const { files } = this.#context;
+    const backedUpMs = files.statExpected(catalogPath(previous.tree.dataDir))?.mtimeMs ?? 0;
     const isRemembered = this.#isContinued && Date.now() - backedUpMs < MISSING_MS_MAX;
     const absent: FoundFile[] = [];
     let total = 0;
@@ -231,10 +209,11 @@ export class BackupLosses {
     }
   }
 
-  async #measure(found: Iterable<FoundFile> | AsyncIterable<FoundFile>): Promise<number> {
-    let bytes = 0;
-    for await (const { path } of found) bytes += this.#context.files.stat(path)?.size ?? 0;
-    return bytes;
+  #measure(found: readonly FoundFile[]): number {
+    return found.reduce(
+      (bytes, { path }) => bytes + (this.#context.files.stat(path)?.size ?? 0),
+      0,
+    );
   }
 
   #hash(path: string): Promise<string | undefined> {
@@ -243,19 +222,19 @@ export class BackupLosses {
     return hashFile(files, path, size, { pace: (n) => watch.pace(n) }).catch(ignoreUnreadable);
   }
 
-  async #refusal(
+  #refusal(
     previous: Previous,
     bucket: string,
     lost: number,
     { absent, total }: Loss,
     detail: string,
-  ): Promise<StartError> {
+  ): StartError {
     const { files, source, acceptedRemovals = [] } = this.#context;
     const from = previous.tree.bucketPath(bucket);
     const to = source.tree.bucketPath(bucket);
     // Hard links need no room, but an edit in a served folder would change the backup too.
     const needsCopies = source.tree.places.folders.has(bucket) &&
-      2 * await this.#measure(absent) < (findSpace(from)?.freeBytes ?? 0);
+      2 * this.#measure(absent) < (findSpace(from)?.freeBytes ?? 0);
     const flags = !needsCopies && crossesMounts(files, from, to) === false ? "-aln" : "-an";
     const copy = shell`cp ${flags} ${`${from}/.`} ${to}`;
     const accept = shell`--accept-removals=${[...acceptedRemovals, bucket].join(",")}`;

@@ -22,6 +22,7 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { copyTreeAccess } from "./backup_access.ts";
+import type { BackupLosses } from "./backup_losses.ts";
 import {
   groupStamps,
   KEPT_CATALOG,
@@ -34,7 +35,7 @@ import {
   stampOf,
   sumBytes,
 } from "./kept_folder.ts";
-import { type BackupDisk, limitOf, selectKept } from "./kept_limits.ts";
+import { type BackupDisk, limitOf, selectKept, withEmptied } from "./kept_limits.ts";
 
 interface Side {
   readonly read: CatalogSession;
@@ -50,6 +51,7 @@ export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keeping" | 
   readonly isContinued: boolean;
   /** The size of the previous backup's copies that the new one has replaced with hard links. */
   readonly releasedBytes: number;
+  readonly losses: Pick<BackupLosses, "findEmptied">;
   /** Receives the directories to sync. */
   readonly folders: Set<string>;
 }
@@ -71,8 +73,11 @@ export class KeptFiles {
     const { current } = groupStamps(files, dataDir, keeping.keepMs);
     const found = [...await readKeptTimes(files, dataDir, current), await this.#findLost()];
     for (const [index, time] of found.entries()) found[index] = await this.#withHashes(time);
-    const { times, backupBytes } = await this.#withoutArrived(found);
-    const kept = selectKept(times, limitOf(times, { backupBytes, ...this.#measureDisk(found) }));
+    const { times: absent, backupBytes } = await this.#withoutArrived(found);
+    const disk = { backupBytes, ...this.#measureDisk(found) };
+    const selected = selectKept(absent, limitOf(absent, disk));
+    const times = await Array.fromAsync(absent, (time) => this.#markEmptied(time, selected));
+    const kept = withEmptied(times, selected, disk);
     const evicted = [...keeping.evicted];
     let added = 0;
     for (const time of times) {
@@ -87,6 +92,15 @@ export class KeptFiles {
     }
     if (kept.size + evicted.length === 0) return undefined;
     return { files: kept.size, bytes: sumBytes([...kept]), added, evicted };
+  }
+
+  /** Names the buckets that this run finds emptied, if the usual limits cannot hold their files. */
+  async #markEmptied(time: KeptTime, selected: ReadonlySet<KeptFile>): Promise<KeptTime> {
+    if (time.stamp !== this.#stamp) return time;
+    const dropped = new Set(time.files.filter((it) => !selected.has(it)).map(({ from }) => from));
+    if (dropped.size === 0) return time;
+    const emptied = await this.#options.losses.findEmptied((path) => dropped.has(path));
+    return { ...time, emptied: [...emptied.keys()] };
   }
 
   #measureDisk(found: readonly KeptTime[]): Omit<BackupDisk, "backupBytes"> {
@@ -208,7 +222,7 @@ export class KeptFiles {
     return hashFile(files, path, size, { pace: (n) => watch.pace(n) }).catch(ignoreUnreadable);
   }
 
-  async #prepare({ stamp, files: kept, backupBytes }: KeptTime): Promise<void> {
+  async #prepare({ stamp, files: kept, backupBytes, emptied = [] }: KeptTime): Promise<void> {
     const { files, keeping, previous: { tree: { dataDir } }, target, watch } = this.#options;
     const folder = `${KEPT_FOLDER}/${stamp}`;
     const prepare = (path: string) =>
@@ -220,9 +234,10 @@ export class KeptFiles {
       if (hash !== undefined) hashes[path] = [hash, stat.mtimeMs];
     }
     const keepMs = keeping.keepMs ?? readKeepMs(dataDir, stamp);
-    const record: KeptRecord = { backupBytes, keepMs, isNew: stamp === this.#stamp, hashes };
+    const isNew = stamp === this.#stamp;
+    const record: KeptRecord = { backupBytes, keepMs, isNew, emptied, hashes };
     await replaceFile(files, prepare(KEPT_RECORD), JSON.stringify(record));
-    await this.#copyAccess(record.isNew ? dataDir : `${dataDir}/${folder}`, stamp);
+    await this.#copyAccess(isNew ? dataDir : `${dataDir}/${folder}`, stamp);
   }
 
   /**

@@ -39,6 +39,8 @@ export interface KeptRecord {
   readonly keepMs?: number;
   /** Whether the files were objects of the previous backup, and not among its kept files. */
   readonly isNew: boolean;
+  /** The buckets that were emptied by hand, and whose files exceeded the usual limits. */
+  readonly emptied?: readonly string[];
   /** The hash and the modification time of each file when it was first kept, by path. */
   readonly hashes: Readonly<Record<string, readonly [hash: string, mtimeMs: number]>>;
 }
@@ -54,7 +56,7 @@ export interface KeptFile {
 }
 
 /** The files that one run of the backup has dropped or replaced. */
-export interface KeptTime extends Pick<KeptRecord, "backupBytes"> {
+export interface KeptTime extends Pick<KeptRecord, "backupBytes" | "emptied"> {
   readonly stamp: string;
   readonly files: readonly KeptFile[];
 }
@@ -112,7 +114,8 @@ async function readKeptTime(files: Files, backup: string, stamp: string): Promis
     const isEdited = Math.abs(stat.mtimeMs - mtimeMs) >= MTIME_STEP_MS;
     found.push({ from: root + path, path, stat, hash: isEdited ? undefined : hash });
   }
-  return { stamp, backupBytes: record?.backupBytes ?? 0, files: found };
+  const { backupBytes = 0, emptied = [] } = record ?? {};
+  return { stamp, backupBytes, emptied, files: found };
 }
 
 /**

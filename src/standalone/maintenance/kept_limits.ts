@@ -40,8 +40,7 @@ export function limitOf(times: readonly KeptTime[], disk: BackupDisk): KeptLimit
       : Math.max(spare * SHARE.otherDisk, replaced * CHANGE_MARGIN),
     Math.max(BACKUP_SIZES_MAX * (backupBytes + shrinkage(0)), SMALL_BYTES),
   );
-  // A clean-up must make room for uploads, and an unfinished copy needs room for its own rest.
-  return (index) => Math.min(shrinkage(index) + allowance, isServerDisk ? freeBytes / 2 : Infinity);
+  return (index) => Math.min(shrinkage(index) + allowance, ceilingOf(disk));
 }
 
 /**
@@ -64,4 +63,35 @@ export function selectKept(times: readonly KeptTime[], limit: KeptLimit): Set<Ke
     }
   }
   return kept;
+}
+
+/**
+ * Adds the files that each bucket lost when it was last emptied by hand, even if new files have
+ * taken their place. A job that replaces its output every night thus costs one output, and never
+ * displaces the files of another bucket.
+ */
+export function withEmptied(
+  times: readonly KeptTime[],
+  selected: ReadonlySet<KeptFile>,
+  disk: BackupDisk,
+): Set<KeptFile> {
+  const lastTimes = new Map<string, KeptTime>();
+  for (const time of times) time.emptied?.forEach((bucket) => lastTimes.set(bucket, time));
+  const kept = new Set(selected);
+  let bytes = sumBytes([...kept]);
+  for (const time of times) {
+    for (const file of time.files) {
+      const [, bucket = ""] = file.path.split("/");
+      if (kept.has(file) || lastTimes.get(bucket) !== time) continue;
+      if (bytes + file.stat.size > ceilingOf(disk)) continue;
+      bytes += file.stat.size;
+      kept.add(file);
+    }
+  }
+  return kept;
+}
+
+/** A clean-up must make room for uploads, and an unfinished copy needs room for its own rest. */
+function ceilingOf({ freeBytes, isServerDisk }: BackupDisk): number {
+  return isServerDisk ? freeBytes / 2 : Infinity;
 }

@@ -7,7 +7,7 @@ import { catalogPath } from "../../base/disk/data_dir.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
 import { type Files, type FileStat, unlessUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
-import { type Keeping, KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
+import { type CopiesUsage, type Keeping, KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import { BucketPlaces } from "../files/bucket_places.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { groupStamps, isAlike, type KeptFile, readKeptTimes, sumBytes } from "./kept_folder.ts";
@@ -17,6 +17,8 @@ import { selectKept } from "./kept_limits.ts";
 const NEED_MARGIN = 1.1;
 /** The share of the disk that optional copies leave to uploads. It is that of the default alert. */
 const SPARED_SHARE = 0.1;
+/** The share of the free space that such copies may always take, as kept files may. */
+const SMALL_SHARE = 0.1;
 
 interface KeptSpaceOptions {
   readonly files: Files;
@@ -43,15 +45,15 @@ export class KeptSpace implements Keeping {
     return this.isOutOfRoom ? 0 : this.#options.keepMs;
   }
 
-  claimRoom(bytes: number, heldBytes: number): boolean {
+  claimRoom(bytes: number, usage: CopiesUsage): boolean {
     if (this.#copies === "abandoned") return false;
-    if (bytes * NEED_MARGIN > this.#measureRoom(heldBytes)) return false;
+    if (bytes * NEED_MARGIN > this.#measureRoom(usage)) return false;
     this.#copies = "claimed";
     return true;
   }
 
-  needsRoomOf(heldBytes: number): boolean {
-    return this.#measureRoom(heldBytes) < 0;
+  needsRoomOf(usage: CopiesUsage): boolean {
+    return this.#measureRoom(usage) < 0;
   }
 
   /** Makes the next attempt use hard links. Returns false if the failed one did so already. */
@@ -93,13 +95,14 @@ export class KeptSpace implements Keeping {
 
   /**
    * Returns the room for further copies, which is negative if the present ones take too much. They
-   * spare `SPARED_SHARE` of the disk, or half of what would be free without them if that is less.
+   * give way only during a backup, so they leave the room to replace every file before the next.
    */
-  #measureRoom(heldBytes: number): number {
+  #measureRoom({ heldBytes, liveBytes }: CopiesUsage): number {
     const space = findSpace(parentOf(this.#options.backup));
     if (space === undefined) return Infinity;
-    const { freeBytes, totalBytes } = space;
-    return freeBytes - Math.min(totalBytes * SPARED_SHARE, (freeBytes + heldBytes) / 2);
+    const freeBytes = space.freeBytes + heldBytes;
+    const sparedBytes = liveBytes + space.totalBytes * SPARED_SHARE;
+    return Math.max(freeBytes - sparedBytes, freeBytes * SMALL_SHARE) - heldBytes;
   }
 
   get #root(): string {

@@ -27,6 +27,8 @@ export class ServedFiles {
   #neededBytes = 0;
   /** The size of the previous backup's separate copies of the other files. */
   #heldBytes = 0;
+  /** The size of the current files of all buckets on the backup's disk. */
+  #liveBytes = 0;
 
   constructor(context: BackupContext, previous: PreviousBackup) {
     this.#context = context;
@@ -37,14 +39,16 @@ export class ServedFiles {
   async decide(buckets: readonly string[]): Promise<void> {
     const { source, target, keeping } = this.#context;
     const device = findDevice(target.tree.dataDir);
-    for (const bucket of buckets) {
-      if (!this.has(bucket) || findDevice(source.tree.bucketPath(bucket)) !== device) continue;
+    const local = buckets.filter((it) => findDevice(`${source.tree.bucketPath(it)}/.`) === device);
+    if (!local.some((bucket) => this.has(bucket))) return;
+    for (const bucket of local) {
       await this.#measureFiles(bucket);
-      await this.#measureVersions(bucket);
+      if (this.has(bucket)) await this.#measureVersions(bucket);
     }
-    this.isCrowded = keeping.needsRoomOf(this.#heldBytes);
+    const usage = { heldBytes: this.#heldBytes, liveBytes: this.#liveBytes };
+    this.isCrowded = keeping.needsRoomOf(usage);
     this.#hasRoom = !this.isCrowded &&
-      (this.#neededBytes === 0 || keeping.claimRoom(this.#neededBytes, this.#heldBytes));
+      (this.#neededBytes === 0 || keeping.claimRoom(this.#neededBytes, usage));
   }
 
   /**
@@ -99,7 +103,8 @@ export class ServedFiles {
       await watch.pace(0);
       if (entry.kind !== "file") continue;
       const live = this.#find(`${root.path}/${entry.path}`);
-      if (live === undefined) continue;
+      this.#liveBytes += live?.size ?? 0;
+      if (live === undefined || !this.has(bucket)) continue;
       const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, entry.key));
       const hasCopy = isAlike(copy?.stat, live) && !this.isShared(bucket, copy?.path, live);
       this.#count(bucket, live.size, hasCopy);

@@ -124,6 +124,7 @@ export class StoreBackup {
       target: { read: this.#write, tree: target.tree },
       previous: { read: previous.view.read, tree: previous.tree },
       isContinued,
+      losses,
       releasedBytes: this.#served.releasedBytes,
     });
     const totals = await keptFiles.run();

@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { execFileSync } from "node:child_process";
 import { globSync, readdirSync, statfsSync } from "node:fs";
+import { basename } from "node:path";
 import { MiB } from "../../../src/base/limits.ts";
 import { StartError } from "../../../src/base/start_error.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
@@ -12,8 +13,9 @@ import { runInProcess } from "../../support/programs/run_in_process.ts";
 const DISK_MIB = 64;
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const options = { ignore: !await isMountable("tmpfs") };
+const KINDS = ["a served folder", "an ordinary bucket"] as const;
 
-async function open(kind: "a served folder" | "an ordinary bucket") {
+async function open(kind: typeof KINDS[number]) {
   await using stack = new AsyncDisposableStack();
   const { path: disk } = stack.use(await SmallDisk.mount("tmpfs", DISK_MIB));
   const dataDir = `${disk}/data`;
@@ -21,7 +23,7 @@ async function open(kind: "a served folder" | "an ordinary bucket") {
   const isServed = kind === "a served folder";
   const folder = isServed ? `${disk}/photos` : `${dataDir}/photos`;
   if (isServed) Deno.mkdirSync(folder);
-  const buckets = [isServed ? `photos:dir=${folder}` : "photos"];
+  const buckets = [isServed ? `photos:dir=${folder}` : "photos", "dumps"];
   const { must } = stack.use(await startSource({ dataDir, buckets }));
   const held = stack.move();
   let files = 0;
@@ -35,6 +37,7 @@ async function open(kind: "a served folder" | "an ordinary bucket") {
     add(keys: readonly string[], sizeMiB: number): void {
       for (const key of keys) Deno.writeFileSync(`${folder}/${key}`, bytesOf(sizeMiB));
     },
+    remove: (keys: readonly string[]) => keys.forEach((key) => Deno.removeSync(`${folder}/${key}`)),
     async upload(keys: readonly string[], sizeMiB: number): Promise<void> {
       for (const key of keys) await must("PUT", `/photos/${key}`, bytesOf(sizeMiB));
     },
@@ -45,6 +48,7 @@ async function open(kind: "a served folder" | "an ordinary bucket") {
       return JSON.parse(/^\{.*/m.exec(output)[0]);
     },
     saved: () => readdirSync(`${to}/photos`).sort(),
+    kept: () => globSync(`${to}/.missing/*/photos/*`).map((path) => basename(path)).sort(),
     [Symbol.asyncDispose]: () => held.disposeAsync(),
   };
 }
@@ -147,11 +151,10 @@ Deno.test("the only intact copy does not give way to uploads", options, async ()
 Deno.test("a backup keeps an emptied bucket that .missing cannot hold", options, async () => {
   await using it = await open("an ordinary bucket");
   const keys = keysOf(19);
-  const empty = () => keys.forEach((key) => Deno.removeSync(`${it.folder}/${key}`));
   it.add(keys, 2);
   await it.must("GET", "/photos?list-type=2");
   await it.backUp();
-  empty();
+  it.remove(keys);
   await assertRejects(it.backUp, StartError);
   await it.must("GET", "/photos?list-type=2");
   const { message } = await assertRejects(it.backUp, StartError);
@@ -159,28 +162,96 @@ Deno.test("a backup keeps an emptied bucket that .missing cannot hold", options,
   const later = keys.slice(0, 10).map((key) => `later${key}`);
   it.add(later, 2);
   await assertRejects(it.backUp, StartError, "has no room");
-  for (const key of later) Deno.removeSync(`${it.folder}/${key}`);
+  it.remove(later);
   assertEquals(it.saved(), keys);
 
   execFileSync("sh", ["-c", /`(cp .*)`/.exec(message)[1]]);
   await it.backUp();
   assertEquals(it.saved(), keys);
-  empty();
+  it.remove(keys);
   await it.backUp(/--accept-removals=\S+/.exec(message)[0]);
   assertEquals(it.saved(), []);
 });
 
-Deno.test("new files do not hide that a bucket has lost its old files", options, async () => {
+for (const kind of KINDS) {
+  Deno.test(`new files do not hide that ${kind} has lost its files`, options, async () => {
+    await using it = await open(kind);
+    const keys = keysOf(19);
+    it.add(keys, 2);
+    await it.backUp();
+    it.remove(keys);
+    it.add(keys.slice(0, 10).map((key) => `later${key}`), 2);
+    await assertRejects(it.backUp, StartError, "has no room");
+    assertEquals(it.saved(), keys);
+  });
+
+  Deno.test(`${kind} that was emptied and refilled keeps its files`, options, async () => {
+    await using it = await open(kind);
+    const keys = keysOf(8);
+    it.add(keys, 2);
+    await it.backUp();
+    it.remove(keys);
+    it.add(keys.map((key) => `later${key}`), 2);
+    for (const _night of [1, 2]) {
+      await it.backUp();
+      assertEquals(it.kept(), keys);
+    }
+  });
+
+  Deno.test(`a nightly dump into ${kind} keeps the one before it`, options, async () => {
+    await using it = await open(kind);
+    for (const night of [1, 2, 3, 4]) {
+      const earlier = night > 1 ? [`dump${night - 1}`] : [];
+      it.add([`dump${night}`], 18);
+      it.remove(earlier);
+      await it.backUp();
+      assertEquals([it.saved(), it.kept()], [[`dump${night}`], earlier]);
+    }
+  });
+
+  Deno.test(`a dump that fills 40% of ${kind}'s disk needs the flag`, options, async () => {
+    await using it = await open(kind);
+    it.add(["dump1"], 26);
+    await it.backUp();
+    for (const night of [2, 3]) {
+      it.add([`dump${night}`], 26);
+      it.remove([`dump${night - 1}`]);
+      await assertRejects(it.backUp, StartError, "add --accept-removals=photos");
+      await it.backUp("--accept-removals=photos");
+      assertEquals(it.saved(), [`dump${night}`]);
+    }
+  });
+}
+
+Deno.test("a dump does not displace the files that another bucket has lost", options, async () => {
   await using it = await open("an ordinary bucket");
-  const keys = keysOf(19);
+  const keys = keysOf(6);
+  const dumpOf = (night: number) => `${it.disk}/data/dumps/${night}`;
   it.add(keys, 2);
-  for (const key of keys) Deno.utimeSync(`${it.folder}/${key}`, 1e9, 1e9);
+  Deno.writeFileSync(dumpOf(0), new Uint8Array(8 * MiB).fill(100));
   await it.backUp();
-  for (const key of keys) Deno.removeSync(`${it.folder}/${key}`);
-  it.add(keys.slice(0, 10).map((key) => `later${key}`), 2);
-  await assertRejects(it.backUp, StartError, "has no room");
-  assertEquals(it.saved(), keys);
+  it.remove(keys);
+  it.add(["video"], 10);
+  await it.backUp();
+  for (const night of [1, 2]) {
+    Deno.writeFileSync(dumpOf(night), new Uint8Array(8 * MiB).fill(100 + night));
+    Deno.removeSync(dumpOf(night - 1));
+    await it.backUp();
+    assertEquals(it.kept(), keys);
+  }
 });
+
+for (const [bucket, photosMiB, dumpMiB] of [["photos", 0, 25], ["dumps", 12, 20]] as const) {
+  Deno.test(`copies leave the room to replace a large object in ${bucket}`, options, async () => {
+    await using it = await open("a served folder");
+    it.add(["film"], photosMiB);
+    for (const night of [1, 2, 3]) {
+      await it.must("PUT", `/${bucket}/dump`, new Uint8Array(dumpMiB * MiB).fill(100 + night));
+      await it.backUp();
+    }
+    assertEquals(Deno.readFileSync(`${it.to}/${bucket}/dump`)[0], 103);
+  });
+}
 
 type World = Awaited<ReturnType<typeof open>>;
 
@@ -190,13 +261,9 @@ const ORDINARY_CHANGES = {
     for (const key of keys) await it.must("DELETE", `/photos/${key}`);
   },
   "the removal of fewer than half of the files": (it: World, keys: string[]) =>
-    keys.slice(0, 4).forEach((key) => Deno.removeSync(`${it.folder}/${key}`)),
-  "a job that replaces its output under new names": (it: World, keys: string[]) => {
-    for (const key of keys) Deno.removeSync(`${it.folder}/${key}`);
-    it.add(keys.map((key) => `next${key}`), 2);
-  },
+    it.remove(keys.slice(0, 4)),
   "a removal with --keep=off": (it: World, keys: string[]) => {
-    for (const key of keys) Deno.removeSync(`${it.folder}/${key}`);
+    it.remove(keys);
     return ["--keep=off"];
   },
 };
@@ -205,7 +272,7 @@ for (const [name, change] of Object.entries(ORDINARY_CHANGES)) {
   Deno.test(`a backup on a crowded disk follows ${name}`, options, async () => {
     await using it = await open("an ordinary bucket");
     const keys = keysOf(10);
-    it.add(keys, name.includes("new names") ? 2 : 5);
+    it.add(keys, 5);
     await it.must("GET", "/photos?list-type=2");
     await it.backUp();
     const { summary } = await it.backUp(...await change(it, keys) ?? []);
