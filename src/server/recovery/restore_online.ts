@@ -64,9 +64,10 @@ export async function restoreOnline(
   await server.replication.refresh();
   const recovery = findRecovery(store);
   const found = await requireBucket(store, name);
-  // `findBucket` does not wait for a busy disk, and then reports its bucket as present.
-  const isMissing = found.isMissing || (!isDownload && await recovery?.isMissing(name));
-  const bucket: BucketInfo = isMissing ? { ...found, isMissing } : found;
+  // For a busy disk, `findBucket` returns the last known state, which must not choose a refill.
+  const bucket: BucketInfo = isDownload || recovery === undefined
+    ? found
+    : { ...found, isMissing: await recovery.isMissing(name) };
   const { isAdmin, mayRead } = options.access;
   if (bucket.isMissing && !isAdmin) {
     throw refusal(`the disk of ${name} is missing: only the administrator can refill it`);

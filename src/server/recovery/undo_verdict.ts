@@ -4,7 +4,7 @@ import { FULL_ACCESS } from "../../api/admin/past_access.ts";
 import type { PastAccess } from "../../copies/restore/past_access.ts";
 import type { Emit, RestoreReport } from "../../copies/restore/plan/restore_contract.ts";
 import type { RestoreOrder } from "../../copies/restore_job.ts";
-import type { RunningServer } from "./destination.ts";
+import { findRecovery, type RunningServer } from "./destination.ts";
 import { restoreOnline } from "./restore_online.ts";
 import { type Compare, COMPARED_KEYS_MAX, findUndoneBursts } from "./undone_bursts.ts";
 
@@ -23,7 +23,7 @@ export async function withUndoVerdict(
   const { holds } = server.replication;
   const startedMs = Date.now();
   const isRefill = access.isAdmin && !order.isDryRun &&
-    (await server.store.findBucket(order.bucket))?.isMissing === true;
+    await findRecovery(server.store)?.isMissing(order.bucket) === true;
   let hasReplaced = false;
   let report: RestoreReport;
   try {

@@ -15,7 +15,7 @@ import { createBucket } from "../../store/rules/changes.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
-import { ignoreStalled } from "../../base/disk/disk_channel.ts";
+import { DiskStalled, ignoreStalled } from "../../base/disk/disk_channel.ts";
 import { glance, look } from "../../base/disk/lookups.ts";
 import { removeVersionFolders } from "../files/version_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -41,15 +41,19 @@ export class FileBuckets {
     return buckets;
   }
 
-  /** Neither waits long for a stalled disk nor fails. A bucket whose disk hangs counts as missing. */
+  /**
+   * Neither waits long for a stalled disk nor fails. The bucket then keeps its last known state,
+   * until the disk hangs, which counts as missing. Every operation on its files checks again.
+   */
   async find(name: string): Promise<BucketInfo | undefined> {
-    const { catalog, tree } = this.#context;
+    const { catalog, folders, tree } = this.#context;
     try {
       return await glance(() => this.#find(name));
     } catch (error) {
       const row = catalog.read.findBucket(name);
       if (row === undefined || !isUnreadable(error)) ignoreStalled(error);
-      const isMissing = tree.disks.of(name).state === "hanging";
+      const isMissing = tree.disks.of(name).state === "hanging" ||
+        (error instanceof DiskStalled && folders.wasMissing(name));
       return row && { ...bucketInfo(row), ...(isMissing && { isMissing }) };
     }
   }
