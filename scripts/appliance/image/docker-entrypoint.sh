@@ -11,6 +11,9 @@ if [ $# -eq 0 ]; then
   else
     set -- serve
   fi
+  # Only the variables that MinIO itself lacks show Bitnami's form, which needs no credentials.
+  bitnami='DATA_DIR|DEFAULT_BUCKETS|(API_|CONSOLE_)?PORT_NUMBER|SCHEME|SKIP_CLIENT|FORCE_NEW_KEYS'
+  env | grep -Eq "^MINIO_($bitnami)=." || export ZS3_IN_IMAGE=plain
 fi
 
 # The entry point of MinIO's client image is mc. zs3 has `config` and `policy` too.

@@ -86,8 +86,10 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     if (localstack.initStatusFile === undefined) refuseInitScripts();
   }
   const keys = parseKeyPairs(settings);
-  // The set-ups of MinIO, LocalStack and tests rely on the default credentials.
-  const isPlainServer = command === "serve" && minio === undefined && localstack === undefined &&
+  // The set-ups of MinIO, LocalStack and tests rely on the default credentials. The image's entry
+  // point also uses MinIO's command for a plain server that has some of MinIO's variables.
+  const isMinio = minio !== undefined && environment["ZS3_IN_IMAGE"] !== "plain";
+  const isPlainServer = command === "serve" && !isMinio && localstack === undefined &&
     settings.value("testing") !== true;
   if (isPlainServer && keys.usesDefaultKeys) refuseOpenImage(settings, environment);
   // Other commands must work without the files and variables that hold the secret keys.
