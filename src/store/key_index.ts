@@ -161,6 +161,8 @@ export interface FileChanges {
    * Returns the time since which a blocked watcher may have held back changes, if it is blocked.
    */
   findStallMs(bucket: string): Promise<number | undefined>;
+  /** Dates every change as possibly earlier than now, until a search of all files has followed. */
+  doubtWatcher(bucket: string): Promise<void>;
   openSearch(bucket: string): FileSearch;
   /** With `datesChanges`, the searches must cover all keys, and then bound the times of changes. */
   openCursor(bucket: string, datesChanges: boolean): SearchCursor;

@@ -572,6 +572,8 @@ export interface IndexQueries {
 }
 
 export interface ObjectStore extends IndexQueries, AsyncDisposable {
+  /** See `FileChanges.doubtWatcher`. It does nothing where no other program changes objects. */
+  doubtWatcher?(bucket: string): Promise<void>;
   /** Throws BucketAlreadyExists, even if the caller owns the existing bucket. */
   createBucket(bucket: string, init: BucketInit): Promise<void>;
   /** Throws NoSuchBucket. */

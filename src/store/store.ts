@@ -76,6 +76,10 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return this.index.findRecordedBucket?.(bucket);
   }
 
+  async doubtWatcher(bucket: string): Promise<void> {
+    await this.index.fileChanges?.doubtWatcher(bucket);
+  }
+
   knownSettings(bucket: string): api.BucketSettings | undefined {
     return this.index.knownSettings(bucket);
   }

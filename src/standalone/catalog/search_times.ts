@@ -45,6 +45,14 @@ export class SearchTimes {
     if (search !== undefined) search.quietUntilMs ??= Date.now();
   }
 
+  /** Records that changes may be unreported now. It bounds their time even before any search. */
+  async noteDoubt(bucket: string): Promise<void> {
+    const isBounded = this.#searches.has(bucket) ||
+      this.#catalog.read.findSearchedMs(bucket) !== undefined;
+    if (isBounded) this.endQuiet(bucket);
+    else await this.noteSearch(bucket, Date.now(), false);
+  }
+
   /**
    * Returns the earliest possible time of a change that is noticed now, or undefined if the present
    * time is accurate enough. `ctimeMs` is the change time of the file, if that still exists.

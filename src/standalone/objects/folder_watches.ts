@@ -50,7 +50,7 @@ interface Watched {
   /** The results of `countReports` for the prefixes that it was called with. */
   readonly prefixReports: Map<string, number>;
   readonly paths: ReportedPaths;
-  /** A number that grows whenever the watch starts or stops. */
+  /** A number that grows whenever the watch starts, stops or is in doubt. */
   generation: number;
   /** The time at which the bucket was last busy. */
   busyMs: number;
@@ -125,6 +125,11 @@ export class FolderWatches implements FileChanges, Disposable {
   async findStallMs(bucket: string): Promise<number | undefined> {
     const watched = this.#buckets.get(bucket);
     return watched?.watch && await watched.thread?.findStallMs();
+  }
+
+  async doubtWatcher(bucket: string): Promise<void> {
+    this.#of(bucket).generation++;
+    await this.times.noteDoubt(bucket);
   }
 
   openSearch(bucket: string): FileSearch {
