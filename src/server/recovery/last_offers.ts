@@ -1,11 +1,12 @@
 /** Finds the last content of a file that the catalog knows to have been lost or removed by hand. */
 
 import type { ListedState } from "../../copies/replication/past/copy_reader.ts";
-import type { Offer } from "../../copies/restore/plan/task.ts";
+import type { ObjectOffer, Offer } from "../../copies/restore/plan/task.ts";
 import type { Source } from "../../copies/restore/sources/source.ts";
 import type { Sources } from "../../copies/restore/sources/sources.ts";
+import { storedBytesOf } from "../../store/etag_hash.ts";
 
-export const PREVIOUS = "its last change had not been copied, so it has its previous content";
+const PREVIOUS = "its last change had not been copied, so it has its previous content";
 
 /**
  * Offers the key's latest state. A copy records a write before it has the content, so a file that
@@ -17,6 +18,17 @@ export async function* offerLast(sources: Sources, key: string): AsyncGenerator<
     if (offer.kind === "absent") yield* offerRemoved(sources, key);
     yield offer;
   }
+}
+
+/** Compares an offer with the catalog's last row of the file, which knows more than any copy. */
+export function judgeOffer(
+  offer: ObjectOffer,
+  modifiedMs: number,
+  etag: string | null,
+): ObjectOffer {
+  if (storedBytesOf(offer.info).etag === etag) return { ...offer, staleness: undefined };
+  if (offer.info.modifiedMs === modifiedMs) return offer;
+  return { ...offer, doubt: offer.doubt ? `${offer.doubt}; ${PREVIOUS}` : PREVIOUS };
 }
 
 /** Returns the states whose content a copy has, newest first, or none if it cannot be read. */

@@ -29,7 +29,7 @@ import { withRemovedFolders } from "../../copies/restore/removed_folders.ts";
 import { RemovedFiles } from "../../copies/restore/removed_files.ts";
 import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import type { LastRemovals } from "../../standalone/objects/service_times.ts";
-import { offerLast, PREVIOUS } from "./last_offers.ts";
+import { judgeOffer, offerLast } from "./last_offers.ts";
 import { returnRemoved } from "./return_removed.ts";
 
 const LOST: Offer = { kind: "missing", outcome: "failed", reason: "no copy has its content" };
@@ -181,10 +181,10 @@ async function findFolders({ all }: Sources): Promise<Folders> {
 /** Offers the plaintext of an encrypted object, or the content from before an unsent change. */
 async function* offerLatest(
   sources: Sources,
-  { key, modifiedMs }: LackingVersion,
+  { key, modifiedMs, etag }: LackingVersion,
 ): AsyncGenerator<Offer> {
   for await (const offer of offerLast(sources, key)) {
     if (offer.kind !== "object") yield offer.kind === "missing" ? offer : LOST;
-    else yield offer.info.modifiedMs === modifiedMs ? offer : { ...offer, doubt: PREVIOUS };
+    else yield judgeOffer(offer, modifiedMs, etag);
   }
 }

@@ -13,9 +13,8 @@ import type { Restore } from "../../copies/restore/restore.ts";
 import { explainAlias, type PathRestore } from "../../copies/restore/restore_path.ts";
 import type { Sources } from "../../copies/restore/sources/sources.ts";
 import type { LastRemovals, RemovedFile } from "../../standalone/objects/service_times.ts";
-import { storedBytesOf } from "../../store/etag_hash.ts";
 import type { Link } from "../../store/folder_tree.ts";
-import { listStates, offerLast, PREVIOUS } from "./last_offers.ts";
+import { judgeOffer, listStates, offerLast } from "./last_offers.ts";
 
 export interface Refilled extends PathRestore {
   readonly restore: Restore;
@@ -85,9 +84,9 @@ async function returnFiles(job: Refilled, links: ReadonlyMap<string, Link>): Pro
       if (!fits) return yield noRoom(`${bucket}/${key}`);
       if (names.length < LIMITS.unverifiedPrintedMax && !names.includes(key)) names.push(key);
       const alias = await job.findAlias?.(key);
-      const isOlder = !isLastContent(offer, file);
-      const doubts = [offer.doubt, isOlder && PREVIOUS, alias && explainAlias(alias)];
-      yield { ...offer, doubt: doubts.filter(Boolean).join("; ") || undefined };
+      const judged = judgeOffer(offer, file.modified, file.etag);
+      const doubts = [judged.doubt, alias && explainAlias(alias)];
+      yield { ...judged, doubt: doubts.filter(Boolean).join("; ") || undefined };
     }
   }
   await restore.run(writer, plan(), (task) => [task]);
@@ -126,10 +125,6 @@ async function findObject(sources: Sources, key: string): Promise<ObjectOffer | 
 async function wasDeletedLater({ all }: Sources, { key, since }: RemovedFile): Promise<boolean> {
   const [last] = await listStates(all[0], key);
   return last !== undefined && last.id === undefined && !last.isLost && last.fromMs > since;
-}
-
-function isLastContent({ info }: ObjectOffer, { etag, modified }: RemovedFile): boolean {
-  return info.modifiedMs === modified || storedBytesOf(info).etag === etag;
 }
 
 function noRoom(name: string): Offer {

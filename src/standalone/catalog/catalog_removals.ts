@@ -57,6 +57,13 @@ export class CatalogRemovals {
     return row && { sinceMs: row.since, isRequested: row.size === REQUESTED };
   }
 
+  /** Returns the key's last removal by hand. */
+  findByHand(bucket: string, key: string): RemovedRow | undefined {
+    const sql =
+      `SELECT key, size, etag, modified, since FROM missing WHERE ${BY_HAND} AND key = ?2`;
+    return this.#rows.get<RemovedRow>(sql, bucket, key);
+  }
+
   /** Returns the time of the bucket's last removal by hand, up to `untilMs`. */
   findLastMs(bucket: string, untilMs: number): number | undefined {
     const sql = `SELECT max(since) FROM missing WHERE ${BY_HAND} AND since <= ?2`;

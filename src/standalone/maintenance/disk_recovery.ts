@@ -54,6 +54,8 @@ const REFILLING = "%refilling";
 
 export interface LackingVersion extends VersionAddress {
   readonly modifiedMs: number;
+  /** The hash of the stored bytes, if it is known. */
+  readonly etag: string | null;
   readonly isCurrent: boolean;
 }
 
@@ -328,6 +330,7 @@ function lackingVersionOf(row: ObjectRow | VersionRow): LackingVersion {
     bucket: row.bucket,
     key: row.key,
     versionId: id ?? NULL_VERSION,
+    etag: row.etag,
     modifiedMs: row.modified,
     isCurrent: !("id" in row),
   };

@@ -81,6 +81,10 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       const [modified, mtime = Infinity] = timesOf(row).times ?? [];
       return modified === modifiedMs ? Math.min(mtime, modifiedMs) : modifiedMs;
     },
+    findRemovedEtag({ bucket, key }, afterMs) {
+      const row = context.catalog.read.removals.findByHand(bucket, key);
+      return row && row.since >= afterMs ? row.etag ?? undefined : undefined;
+    },
     mayExist: async ({ bucket, key }) =>
       Boolean(
         await look(() => journal.findPending(bucket, key) ?? tree.findFile(bucket, key, true)),

@@ -116,7 +116,6 @@ testHome("a restored file returns after its next removal", "a served folder", as
   await restore(home);
   assertEquals(await home.client.delete("photos", "deleted"), "ok");
   for (const isCopied of [true, false]) {
-    await home.untilCopied(); // The next test removes a file whose restore is not copied yet.
     await home.shell('rm "$PHOTOS"/again');
     await (isCopied ? home.untilCopied() : home.list());
     await home.shell(REPLACE_FOLDER);
@@ -141,7 +140,7 @@ testHome(
     await home.shell(`${REPLACE_FOLDER}; chmod u+w ${home.root}/mirror/photos/album`);
     await home.start();
     assertMatch((await findOutage(home)).message, /may lack files, because it has not received 1 /);
-    await restore(home);
+    assertMatch(await restore(home), /restored 2 files.*no problems/);
     assertEquals(await home.client.get("photos", "album/again"), "again\n");
   },
 );

@@ -52,4 +52,19 @@ Deno.test("a file is edited, and removed before its copy has the edit", async (t
     assertNotMatch(output, /complete as of/);
     assertMatch(await restore("unedited"), /no problems/);
   });
+
+  await t.step("a restored file that is removed again has missed no edit", async () => {
+    const again = ["unedited", "unedited-queued"];
+    await untilCopied(server);
+    for (const key of again) await remove(key);
+    await untilCopied(server);
+    {
+      using _hold = holdCopies();
+      for (const key of again) await restore(key);
+      for (const key of again) await remove(key);
+      assertMatch(await restore("unedited-queued"), /no problems/);
+    }
+    await untilCopied(server);
+    assertMatch(await restore("unedited"), /no problems/);
+  });
 });

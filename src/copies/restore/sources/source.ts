@@ -1,5 +1,6 @@
 /** One copy of a bucket during a restore. It is opened on first use, and knows what it may lack. */
 
+import { storedBytesOf } from "../../../store/etag_hash.ts";
 import type { FolderTree } from "../../../store/folder_tree.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isPublic, markPublic } from "../../../base/public_reasons.ts";
@@ -179,7 +180,7 @@ export class Source implements AsyncDisposable {
       const knownMs = state.knownMs ?? (isSent ? undefined : unsent.firstMs - 1);
       const offer = this.offerObject({ ...state, knownMs }, atMs);
       const missedMs = atMs === Infinity ? await this.#findMissedMs(found, state) : undefined;
-      if (missedMs !== undefined) {
+      if (missedMs !== undefined && !this.#isLastRemoved(found.key, state, missedMs)) {
         const staleness = `${this.url} has not received its change of ${timeOf(missedMs)}, so ` +
           "this is its earlier content";
         return { ...offer, staleness };
@@ -285,6 +286,12 @@ export class Source implements AsyncDisposable {
     const [removal, ...earlier] = await found.listStates();
     const { untilMs = Infinity } = earlier.find(({ id }) => id === latest.stateId) ?? {};
     return untilMs < (removal?.fromMs ?? 0) ? untilMs : undefined;
+  }
+
+  /** Returns whether the missed changes have left the same bytes, as an earlier restore does. */
+  #isLastRemoved(key: string, { info }: KeptObject, missedMs: number): boolean {
+    const etag = this.#copy.unsent?.findRemovedEtag?.(key, missedMs);
+    return etag !== undefined && etag === storedBytesOf(info).etag;
   }
 
   #unlessDown(ask: () => Promise<boolean>): Promise<boolean> {

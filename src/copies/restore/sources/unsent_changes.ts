@@ -29,6 +29,8 @@ export interface UnsentChanges {
   readonly isListed: boolean;
   /** Whether the watcher's reports replace a comparison of each selected file with the catalog. */
   readonly isWatched: boolean;
+  /** See `FolderTree.findRemovedEtag`. */
+  findRemovedEtag?(key: string, afterMs: number): string | undefined;
 }
 
 export interface UnsentKey {
@@ -107,7 +109,10 @@ export async function findUnsentChanges(
     store.index.fileChanges?.findReported(bucket, atMs) !== undefined;
   const isWatched = mayTrustWatcher === true &&
     await isLarge(store, bucket, path).catch(() => false); // The restore reports a missing disk.
-  return { keys, hasOthers, isPartial, pending, moves, isRecorded, isListed, isWatched };
+  const findRemovedEtag = (key: string, afterMs: number): string | undefined =>
+    store.index.tree?.findRemovedEtag({ bucket, key }, afterMs);
+  const limits = { hasOthers, isPartial, isRecorded, isListed, isWatched };
+  return { keys, pending, moves, ...limits, findRemovedEtag };
 }
 
 async function isLarge(store: Store<unknown>, bucket: string, prefix: string): Promise<boolean> {
