@@ -50,14 +50,19 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
   }
   let path = "copy";
   let proveState = () => {};
+  let unverifiable = 0;
   /** Advances the clock, and runs what is due in a new instance, as after a restart. */
   const restartAfter = async (ms: number, bytesMax = 1e6, intervalMs = WEEK_MS) => {
     nowMs += ms;
     const before = (await server.requests()).length;
-    const open = (place) =>
-      Promise.resolve(
-        new BucketDestination(store, place, openRemote(server, `${path}/${place.bucket}`)),
-      );
+    const open = (place) => {
+      const remote = openRemote(server, `${path}/${place.bucket}`);
+      const destination = new BucketDestination(store, place, remote);
+      const inspect = destination.inspect.bind(destination);
+      destination.inspect = (...args) =>
+        unverifiable-- > 0 ? { kind: "unverified", reason: "it has no hash" } : inspect(...args);
+      return Promise.resolve(destination);
+    };
     await using drills = new Drills({
       store,
       sites: { open, proveState },
@@ -93,6 +98,15 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
     const small = await restartAfter(WEEK_MS, 999);
     assertEquals([small.downloads, small.provedAt], [0, provedAt]);
     assertMatch(small.drillNote, /skips 20 objects above its budget/);
+  });
+
+  await step("a drill that leaves a part of its sample unverified proves nothing", async () => {
+    const before = (await restartAfter(WEEK_MS)).provedAt;
+    unverifiable = 1;
+    const { provedAt, drillNote, hasFailedDrill } = await restartAfter(WEEK_MS);
+    assertEquals([provedAt, hasFailedDrill], [before, false]);
+    assertMatch(drillNote, /not verified: it has no hash/);
+    assertEquals(Date.parse((await restartAfter(WEEK_MS)).provedAt), nowMs);
   });
 
   await step("a drill keeps the failure of a copy that it has not read again", async () => {

@@ -14,7 +14,7 @@ export interface Proof {
   readonly startedMs?: number | undefined;
   /** The end of the last drill that reached a result. */
   readonly drilledMs?: number | undefined;
-  /** The end of the last drill or `verify --read` that verified objects and found no failure. */
+  /** The end of the last drill or `verify --read` that verified everything that it examined. */
   readonly provedMs?: number | undefined;
   /** The buckets that `verify --read` has read back since it last proved the whole target. */
   readonly passed?: readonly PassedBucket[];

@@ -8,7 +8,7 @@ import { preventsRestore } from "../../../jobs/finding.ts";
 import type { BucketTarget } from "../targets/destination.ts";
 import { listLocalKeys, type LocalKey, sizeOf } from "../format/local_keys.ts";
 import { resendLost } from "../sync/lost_copies.ts";
-import { verifyPastSample } from "./verify_past.ts";
+import { OVER_BUDGET, verifyPastSample } from "./verify_past.ts";
 import { isProgressComplete, isSent, loadProgress } from "../targets/progress.ts";
 import type { UnrestorableCopy } from "../targets/proof.ts";
 import type { Sites } from "../sites.ts";
@@ -30,6 +30,8 @@ export interface DrillOptions {
 
 export interface DrillResult {
   readonly verified: number;
+  /** The copies in the sample that could not be verified. The budget leaves others out of it. */
+  readonly unverified: number;
   readonly failures: readonly UnrestorableCopy[];
   /** The failures of earlier drills whose objects still exist, but were not read back. */
   readonly unresolved: readonly UnrestorableCopy[];
@@ -70,6 +72,7 @@ export async function runDrill(
     `the drill skips ${count(tooLarge, "object")} above its budget of ${formatBytes(bytesMax)}`,
   ];
   let verified = 0;
+  let unverified = 0;
   let unresolved = suspects;
   for (const [place, candidates] of Map.groupBy(chosen, ({ place }) => place)) {
     const { bucket } = place;
@@ -81,6 +84,7 @@ export async function runDrill(
       if (found.kind === "verified") verified++;
       else if (preventsRestore(found)) failures.push({ bucket, key, reason: found.reason });
       else {
+        unverified++;
         notes.push(`${bucket}/${key}: not verified: ${found.reason}`);
         continue;
       }
@@ -100,12 +104,14 @@ export async function runDrill(
     for (const { key, kind, reason } of findings?.filter((it) => it.kind !== "verified") ?? []) {
       if (kind === "different") failures.push({ bucket, key, reason });
       else {
+        if (!reason.endsWith(OVER_BUDGET)) unverified++;
         notes.push(`${bucket}/${key}: not verified: ${reason}`);
         unresolved = [...new Set([...unresolved, ...earlier.filter((it) => it.key === key)])];
       }
     }
   }
-  return { verified, failures, unresolved, note: notes.join("; ") || undefined, isEarly };
+  const note = notes.join("; ") || undefined;
+  return { verified, unverified, failures, unresolved, note, isEarly };
 }
 
 /** Samples the objects that the progress records as sent, and holds only the sample in memory. */

@@ -188,7 +188,7 @@ export class Drills implements AsyncDisposable {
       log.loops?.noteError("restore drills", reasonOf(error));
       return await changeProof(store, name, () => ({ note: reasonOf(error) }));
     }
-    const { verified, note, isEarly } = result;
+    const { verified, unverified, note, isEarly } = result;
     for (const { bucket, key, reason } of result.failures) {
       log.notice(`the restore drill failed for ${JSON.stringify(`${bucket}/${key}`)}: ${reason}`);
     }
@@ -201,7 +201,7 @@ export class Drills implements AsyncDisposable {
     await changeProof(store, name, (proof) => {
       // A restore may have found another loss during the drill.
       const isJudged = isDeepStrictEqual(proof.suspects, before.suspects);
-      const isProved = isJudged && verified > 0 && failures.length === 0;
+      const isProved = isJudged && verified > 0 && unverified === 0 && failures.length === 0;
       return {
         drilledMs: timers.now(),
         failures,

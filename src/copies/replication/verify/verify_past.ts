@@ -30,6 +30,8 @@ import { inBatches } from "../../../base/async/concurrency.ts";
 const PAGE_RECORDS_MAX = 10_000;
 /** The document that names the losses which the owner has accepted. */
 const ACCEPTED = "accepted-losses";
+/** Ends the reason for a state that a drill does not read. */
+export const OVER_BUDGET = "exceeds the budget";
 const REMEDY = "zs3 replication verify with --accept-losses ends this report, and deletes nothing";
 
 /** The server's own knowledge of the past, which reveals the loss of all of it. */
@@ -188,7 +190,7 @@ async function verifyKey(reading: PastReading, name: string): Promise<KeyFinding
       const content = await findContent(reading, copied, state);
       if (content === undefined) continue;
       if (!admit(content.info.size)) {
-        findings.push({ key, kind: "unverified", reason: `${subject} exceeds the budget` });
+        findings.push({ key, kind: "unverified", reason: `${subject} ${OVER_BUDGET}` });
         continue;
       }
       await storage.pace?.(content.info.size);
