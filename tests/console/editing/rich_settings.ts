@@ -127,13 +127,15 @@ export async function testRichSettings(step, user): Promise<void> {
   });
 
   await step("a user who may not read a lock or an ACL ends neither unknowingly", async () => {
-    const Action = ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:*ObjectTagging"];
+    const Action = ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:*ObjectTagging"]
+      .concat("s3:DeleteObject");
     const Statement = { Effect: "Allow", Action, Resource: "*" };
     const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
     await user.iam.do("CreateUser", { UserName: "eve" });
     await user.iam.do("PutUserPolicy", { UserName: "eve", PolicyName: "edit", PolicyDocument });
     const key = await user.iam.do("CreateAccessKey", { UserName: "eve", AccessKeyId: "eve-key" });
     await server.must("PUT", "/held/free.txt", "a");
+    await server.must("PUT", "/held/open.txt", "a", { "x-amz-acl": "public-read" });
     const edit = async (name) => {
       await user.open(`objects/held/?key=${name}`, "Metadata");
       await press("Edit metadata");
@@ -152,6 +154,20 @@ export async function testRichSettings(step, user): Promise<void> {
       await seesDialogs(0);
       const edited = await server.must("HEAD", "/held/free.txt");
       assertEquals(edited.headers.get("content-type"), "text/x-edited");
+
+      await user.open("objects/held/", "open.txt");
+      await user.select("open.txt");
+      await press("Rename");
+      await fill("New name", "moved.txt");
+      await press("Rename");
+      await sees("Moving them resets the ACLs to private");
+      await press("Cancel");
+      await sees("It stays where it is, with its ACL.");
+      assertEquals(await user.anonymous("GET", "/held/open.txt"), 200);
+      assertEquals((await server.send("HEAD", "/held/moved.txt")).status, 404);
+      await press("Rename", "Continue");
+      await sees("1 object renamed");
+      assertEquals(await user.anonymous("GET", "/held/moved.txt"), 403);
     } finally {
       await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
     }

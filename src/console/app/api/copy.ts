@@ -5,7 +5,6 @@ import { decodeHeader, encodeHeader } from "./header_text.ts";
 import { abortUpload, beginUpload, completeUpload } from "./multipart.ts";
 import {
   datesOf,
-  grantHeaders,
   NOT_INHERITED,
   pickHeaders,
   readHeaders,
@@ -27,8 +26,8 @@ export interface CopyTarget {
   readonly key: string;
   /** The If-Match or If-None-Match header of the write. */
   readonly condition?: RequestHeaders;
-  /** Whether the copy gets the ACL of the source. Otherwise it is private. */
-  readonly keepsAcl?: boolean;
+  /** The headers that give the copy an ACL. Without them, it is private. */
+  readonly grants?: RequestHeaders;
   readonly signal?: AbortSignal;
 }
 
@@ -47,12 +46,12 @@ export async function openSource(bucket: string, version: VersionId): Promise<Co
  */
 export async function copyObject(
   source: CopySource,
-  { bucket, key, condition, keepsAcl, signal }: CopyTarget,
+  { bucket, key, condition, grants, signal }: CopyTarget,
 ): Promise<void> {
   const path = pathOf(bucket, key);
   const properties = {
     ...pickHeaders(source.headers, (name) => NOT_INHERITED.includes(name)),
-    ...(keepsAcl && await grantHeaders(source.bucket, source.key)),
+    ...grants,
   };
   const sizeBytes = Number(source.headers.get("content-length"));
   const seconds = dateOf(datesOf(source.headers)).getTime() / 1000;

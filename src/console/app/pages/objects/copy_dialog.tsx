@@ -63,8 +63,8 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
       </p>
       {bucket !== selection.bucket && (
         <p class="hint">
-          In another bucket, the files get the group of their new folder. Only a served folder keeps
-          their dates.
+          In another bucket, the files get the group of their new folder, and lose their ACLs. Only
+          a served folder keeps their dates.
         </p>
       )}
       {confirmation}

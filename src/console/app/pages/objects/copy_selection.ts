@@ -10,6 +10,7 @@ import {
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
 import { isInForce, readPublicAccess } from "../../api/in_force.ts";
+import { grantHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import { listPublicFolders, withPublicFolder } from "../../forms/public_folders.ts";
@@ -38,7 +39,14 @@ interface BucketKeys {
   readonly keys: readonly string[];
 }
 
+interface CopyBatch extends Batch {
+  /** Asks once whether a move may reset the ACLs that the user cannot read. */
+  readonly mayResetAcls: () => Promise<boolean>;
+}
+
 const NAMES_SHOWN_MAX = 3;
+const ACL_RESET = "The server can only copy these objects, and you may not read their ACLs. " +
+  "Moving them resets the ACLs to private, so anyone who has access only through one will lose it.";
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
@@ -80,7 +88,9 @@ export async function copySelection(
   if (warnings.length > 0 && !await task.confirm(warnings)) {
     throw new Error(`Nothing was ${plan.verb}.`);
   }
-  const batch = { hasSeveral: objects.length > 1 };
+  let answer: Promise<boolean> | undefined;
+  const mayResetAcls = () => answer ??= task.confirm([ACL_RESET]);
+  const batch = { hasSeveral: objects.length > 1, mayResetAcls };
   const skipped: string[] = [];
   try {
     const isRename = plan.verb !== "copied" && plan.bucket === selection.bucket;
@@ -124,7 +134,7 @@ async function copyOne(
   from: { readonly bucket: string; readonly key: string },
   toKey: string,
   { bucket, verb }: CopyPlan,
-  batch: Batch,
+  batch: CopyBatch,
   signal: AbortSignal,
 ): Promise<boolean> {
   const isMove = verb !== "copied";
@@ -142,8 +152,12 @@ async function copyOne(
       return;
     }
     const source = copied ??= await openSource(from.bucket, from);
+    const grants = keepsAcl ? await grantHeaders(bucket, from.key) : {};
+    if (grants === undefined && mayRename && !await batch.mayResetAcls()) {
+      throw new Error("It stays where it is, with its ACL.");
+    }
     try {
-      await copyObject(source, { bucket, key, condition, keepsAcl, signal });
+      await copyObject(source, { bucket, key, condition, grants: grants ?? {}, signal });
     } catch (error) {
       if (!hasCode(error, "PreconditionFailed")) throw error;
       // The server uses one error code for a changed source and for an existing destination.
