@@ -69,6 +69,15 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     assertMatch(await user.text(), /zs3 cache create builds --port=\d+ prints them again/);
   });
 
+  await step("a command in the server's refusal names the server's port", async () => {
+    await user.open("replication", "Add rule");
+    await press("Add rule");
+    await fill("Source bucket", "empty");
+    await fill("Target URL", `${mirror}-2`);
+    await press("Add");
+    await sees("zs3 replication add --port=");
+  });
+
   await step("Accept does not accept damage that it has not shown", async () => {
     const keys = Array.from({ length: 220 }, (_, at) => `${at}.txt`);
     const remove = (some) =>

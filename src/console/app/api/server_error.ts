@@ -1,5 +1,6 @@
 /** Converts failed requests into errors with actionable messages. */
 
+import { withPortInText } from "../parts/with_port.ts";
 import { SERVER } from "./server.ts";
 import { parseXml, textOf } from "./xml.ts";
 
@@ -58,8 +59,9 @@ export function errorOf(text: string, status: number): ServerError {
   }
 }
 
+/** Returns an error's message, with this server's port in the commands that it advises. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return withPortInText(error instanceof Error ? error.message : String(error), SERVER.port);
 }
 
 /** Returns whether `error` is a ServerError with one of the given codes. */

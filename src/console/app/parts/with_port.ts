@@ -18,3 +18,16 @@ export function withPort(line: string, port: string): string {
     return needsPort ? `${command} --port=${port}` : command;
   });
 }
+
+/** Matches a command in a sentence: all of it between backticks, and otherwise only its name. */
+const MENTION =
+  /(?<=`)zs3 [^`]*(?=`)|\bzs3 (?:(?:artifacts|cache|key|nodes|policy|replication|user) )?[a-z-]+/g;
+
+/** Adds `--port` to the commands that a message of the server advises. */
+export function withPortInText(text: string, port: string): string {
+  return text.replace(MENTION, (command, at: number) => {
+    const namesServer = /^(?: (?!zs3 )\S*[^\s.,;:])*? --(?:host|port)=/
+      .test(text.slice(at + command.length));
+    return namesServer ? command : withPort(command, port);
+  });
+}

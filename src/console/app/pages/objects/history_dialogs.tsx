@@ -8,11 +8,11 @@ import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
-import { counted, formatCount, formatDateTime, formatMinute } from "../../parts/format.ts";
+import { counted, formatCount, formatMinute } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { handedOver } from "../restore_banners.tsx";
-import { withLocalTimes } from "../status/time.tsx";
+import { localize } from "../status/shown_problems.ts";
 import { LINES_MAX, type Outcome, placeOf, restoreSelection } from "./restore_selection.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 import { TimeDialog } from "./time_dialog.tsx";
@@ -120,15 +120,14 @@ function Changes({ outcome, total }: { readonly outcome: Outcome; readonly total
   const { lines, remarks, account } = outcome;
   const faults = account.items.slice(0, LINES_MAX);
   const unlisted = countProblems(outcome) - faults.length;
-  const local = (text: string) => withLocalTimes(text, formatDateTime);
   return (
     <>
-      {faults.map((it) => <p key={it} class="fault">{it.subject}: {local(it.reason)}</p>)}
+      {faults.map((it) => <p key={it} class="fault">{it.subject}: {localize(it.reason)}</p>)}
       {unlisted > 0 && <p class="fault">and {formatCount(unlisted)} more</p>}
       <div class="changes">
         {lines.map((line) => <p key={line} class="key">{line}</p>)}
         {total > lines.length && <p>and {formatCount(total - lines.length)} more</p>}
-        {remarks.map((line) => <p key={line} class="hint">Note: {local(line)}</p>)}
+        {remarks.map((line) => <p key={line} class="hint">Note: {localize(line)}</p>)}
       </div>
     </>
   );
