@@ -4,6 +4,7 @@ import { assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert
 import { memberPolicy } from "../../../src/api/access/member_users.ts";
 import { allow, policy } from "../../support/clients/actions.ts";
 import { ROOT } from "../../support/clients/console_browsers.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { STALE } from "./administrator.ts";
 
 const denial = (folder) =>
@@ -174,6 +175,26 @@ export async function testStalePages(step, user): Promise<void> {
     },
   );
 
+  await step("a stale dialog erases nothing that it has not shown", async () => {
+    await server.must("PUT", "/pasts");
+    for (const key of ["shown", "late", "kept"]) await server.must("PUT", `/pasts/old/${key}`, key);
+    await untilCopied(server);
+    const remove = async (key) => {
+      await server.must("DELETE", `/pasts/old/${key}`);
+      await untilCopied(server);
+    };
+    await remove("shown");
+    await user.open("objects/pasts/old/", "Show deleted");
+    await press("More actions", "Erase the past…");
+    await sees("Erases 1 earlier object");
+    await remove("late");
+    await press("Erase");
+    await sees(STALE);
+    await sees("Erases 2 earlier objects");
+    await press("Erase");
+    await sees("Erased from the listed copies");
+  });
+
   await step("an editor's input outlasts a session that expires", async () => {
     const Password = "a password for mia";
     await iam.do("SetPassword", { UserName: "mia", Password });
@@ -192,9 +213,13 @@ export async function testStalePages(step, user): Promise<void> {
     await signIn();
     await fill("Error document", "draft.html");
     const stored = await user.read("/stale?website");
+    // A row that is still loading would notice the end of the session before Save does.
+    await page.waitForFunction(() =>
+      [...document.querySelectorAll(".setting .state")].slice(0, -1).every((it) => it.textContent)
+    );
     await iam.do("SetPassword", { UserName: "mia", Password }); // This ends the session.
-    // The page's own polling can notice the end first, and then there is no button to press.
-    await press("Save").catch((error) => assertStringIncludes(error.message, "has expired"));
+    // `press` would look for the button again if the page reloaded before it had finished.
+    await page.evaluate(() => document.querySelector("dialog [type=submit]").click());
     await sees("Your session has expired.");
     assertEquals(await user.read("/stale?website"), stored);
     await signIn();

@@ -24,14 +24,15 @@ const CHANGED = "This was changed elsewhere in the meantime, so nothing was done
  * that must not change before the action.
  */
 export function useShown<State>(
-  read: () => Promise<State>,
+  read: (signal?: AbortSignal) => Promise<State>,
   revision = 0,
   essenceOf: (state: State) => unknown = (state) => state,
 ): Shown<State> {
   const [{ state, hasChanged }, show] = useState<{ state?: State; hasChanged: boolean }>({
     hasChanged: false,
   });
-  const refresh = async () => show({ state: await read(), hasChanged: false });
+  const refresh = async (signal?: AbortSignal) =>
+    show({ state: await read(signal), hasChanged: false });
   const { error } = useLoad(refresh, [], revision);
   const confirm = async () => {
     const current = await read();

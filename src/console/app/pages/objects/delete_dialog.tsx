@@ -1,13 +1,14 @@
 /** Deletes a selection after confirmation. */
 
 import { findPast } from "../../api/history.ts";
-import { readConsequences } from "../../api/in_force.ts";
+import { type Consequences, readConsequences } from "../../api/in_force.ts";
 import { deleteFolders, deleteObjects, KEYS_PER_REQUEST, type Refusal } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
 import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { useShown } from "../../parts/use_shown.ts";
 import { EntryNames } from "./entry_names.tsx";
 import { placeOf } from "./restore_selection.ts";
 import { objectPages, type Selection, type SelectionDialogProps } from "./selection.ts";
@@ -25,8 +26,18 @@ const FOREVER_DAYS = 36_500;
 export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const { entries } = selection;
   const folders = entries.filter(({ isFolder }) => isFolder);
-  const { value: recovery, error } = useLoad(() => describeRecovery(selection), []);
-  const submit = (task: Task) => deleteSelection(selection, task).finally(onChange);
+  const { bucket, path } = placeOf(selection);
+  const keys = entries.length > KEYS_ASKED_MAX ? [path] : entries.map(({ key }) => key);
+  const { value: past, error } = useLoad(() => findPast(bucket, path), []);
+  const { state: versions, confirm } = useShown(() =>
+    readConsequences({ action: "delete", bucket, keys }).catch(() => null)
+  );
+  const recovery = past && versions !== undefined && describeRecovery(past.keepMs ?? 0, versions);
+  const submit = async (task: Task) => {
+    // Versioning may have been suspended since the dialog promised that the files can be restored.
+    if (versions?.isVersioned) await confirm();
+    await deleteSelection(selection, task).finally(onChange);
+  };
   return (
     <TaskDialog
       title={entries.length === 1
@@ -96,14 +107,7 @@ async function* keyPages({ bucket, entries }: Selection): AsyncGenerator<readonl
 }
 
 /** Says how long the selection stays restorable. */
-async function describeRecovery(selection: Selection): Promise<string> {
-  const { bucket, path } = placeOf(selection);
-  const { entries } = selection;
-  const keys = entries.length > KEYS_ASKED_MAX ? [path] : entries.map(({ key }) => key);
-  const [{ keepMs = 0 }, versions] = await Promise.all([
-    findPast(bucket, path),
-    readConsequences({ action: "delete", bucket, keys }).catch(() => undefined),
-  ]);
+function describeRecovery(keepMs: number, versions: Consequences | null): string {
   const start = "With “Show deleted”, files can be restored";
   if (keepMs > 0) return `${start} ${describePeriod(keepMs)}, if they have reached a copy.`;
   if (versions?.isVersioned) return `${start} until their versions expire.`;

@@ -7,14 +7,19 @@ import { messageOf } from "../../api/server_error.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { useLoad } from "../../parts/use_load.ts";
+import { useShown } from "../../parts/use_shown.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 
 export function EraseDialog({ selection: { bucket, entries }, onChange }: SelectionDialogProps) {
   const path = entries[0]?.key ?? "";
-  const { value: preview, error } = useLoad((signal) => erasePast(bucket, path, true, signal), []);
+  const erased = ({ copies }: EraseReport) => copies.map((it) => [it.url, it.objects, it.bytes]);
+  const plan = (signal?: AbortSignal) => erasePast(bucket, path, true, signal);
+  const { state: preview, error, confirm } = useShown(plan, 0, erased);
   const [result, setResult] = useState<EraseReport>();
   const submit = async () => {
+    // After a partial erasure, the preview is outdated, and the user confirms the rest again.
+    setResult(undefined);
+    await confirm();
     const report = await erasePast(bucket, path, false).finally(onChange);
     const isInCopy = report.copies.some((it) => it.problem || it.remainingFiles > 0);
     if (!isInCopy && report.remaining.length === 0) return notify("Erased from the listed copies");
