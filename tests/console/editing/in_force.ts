@@ -4,6 +4,7 @@ import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { policy } from "../../support/clients/actions.ts";
 import { textOf } from "../../support/clients/s3_client.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
+import { STALE } from "./administrator.ts";
 
 const grant = (Action, Resource, more = {}) => ({
   Effect: "Allow",
@@ -40,6 +41,20 @@ export async function testExclusions(step, user): Promise<void> {
     await sees("Deleted");
     assertNotMatch(await user.text(), /Undo/);
     assertNotMatch(await user.read("/mixed?versions"), /lost/);
+  });
+
+  await step("a deletion that was called reversible stops if versioning has ended", async () => {
+    const { server, press, sees } = user;
+    await user.open("objects/mixed/", "kept.txt");
+    await user.select("kept.txt");
+    await press("Delete");
+    await sees("until their versions expire");
+    const body = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>";
+    await server.must("PUT", "/mixed?versioning", body);
+    await press("Delete");
+    await sees(STALE);
+    await sees("can be restored only with versioning");
+    await server.must("HEAD", "/mixed/kept.txt");
   });
 }
 
@@ -90,6 +105,47 @@ export async function testInForce(step, user): Promise<void> {
       assertEquals(await statuses(), [403, 403, 403, 200]);
     },
   );
+
+  await step("a folder with a public subfolder becomes public in one step", async () => {
+    const document = policy(grant("s3:GetObject", "site/pub/sub/*"));
+    await server.must("PUT", "/site?policy", JSON.stringify(document));
+    await server.must("PUT", "/site/pub/top", "a");
+    await user.open("objects/site/pub/", "sub/");
+    await press("More actions", "Public access");
+    await fill("Make this folder", "public");
+    await press("Make public");
+    await sees("The folder is public");
+    assertEquals(await anonymous("GET", "/site/pub/top"), 200);
+  });
+
+  await step("a folder with an exception is not called public", async () => {
+    const document = policy(grant("s3:GetObject", "site/pub/sub/*", { Effect: "Deny" }));
+    await server.must("PUT", "/site?policy", JSON.stringify(document));
+    await press("More actions", "Public access", "Make public");
+    await sees("a Deny statement or the public access block limits it");
+    assertEquals(await anonymous("GET", "/site/pub/sub/a"), 403);
+  });
+
+  await step("the link to a folder's marker is described as a link to the folder", async () => {
+    await server.must("PUT", "/site/pub/", "");
+    await user.open("objects/site/?key=pub/", "Metadata");
+    await page.evaluate(() =>
+      [...document.querySelectorAll(".panel button")].find((it) => it.textContent === "Share")
+        .click()
+    );
+    await sees("Anyone with the link can read everything in site/pub/");
+  });
+
+  await step("the dialog for public access says that its report has failed", async () => {
+    await user.open("settings/site", "Anyone can read");
+    await page.evaluate(() => {
+      const send = fetch;
+      globalThis.fetch = (url, init) =>
+        /\/public-access/.test(url) ? Promise.reject(new TypeError()) : send(url, init);
+    });
+    await press("ChangePublic access");
+    await sees("Public access is unknown. Cannot connect");
+  });
 
   await step("a policy with a conditional public statement is not called private", async () => {
     const Condition = { NotIpAddress: { "aws:SourceIp": "192.0.2.0/24" } };

@@ -8,7 +8,12 @@ import {
 } from "../../../api/access/member_users.ts";
 import { type Form, formOf, listPairs, type Values } from "./form.ts";
 import { requireCompleted } from "./placeholders.ts";
-import { findPublicLevel, withPublicFolder, withPublicLevel } from "./public_folders.ts";
+import {
+  findPublicLevel,
+  listPublicFolders,
+  withPublicFolder,
+  withPublicLevel,
+} from "./public_folders.ts";
 
 export const POLICY_FORM = formOf<string>({
   text: { get: formatPolicy, set: (_, text) => text.trim() && requireCompleted(text) },
@@ -37,12 +42,17 @@ export function accessForm(bucket: string): Form<string> {
   });
 }
 
-/** Edits the statements that make a folder public. Its value is "public" or "private". */
+/**
+ * Edits the statements that make a folder public. Its value is "public" or "private", or "custom"
+ * if the folder has only other public statements, such as one for a subfolder.
+ */
 export function folderAccessForm(bucket: string, prefix: string): Form<string> {
   return formOf({
     level: {
-      get: (policy) =>
-        withPublicFolder(policy, bucket, prefix, false) === policy ? "private" : "public",
+      get(policy) {
+        if (listPublicFolders(policy, bucket).includes(prefix)) return "public";
+        return withPublicFolder(policy, bucket, prefix, false) === policy ? "private" : "custom";
+      },
       set: (policy, level) => withPublicFolder(policy, bucket, prefix, level === "public"),
     },
   });

@@ -6,7 +6,10 @@ import {
   type PublicGrant,
   readPublicAccess,
 } from "../api/in_force.ts";
+import { messageOf } from "../api/server_error.ts";
 import { warn } from "../parts/notices.tsx";
+import { Fault, Loading } from "../parts/states.tsx";
+import { useLoad } from "../parts/use_load.ts";
 
 const SOURCES = {
   policy: "the bucket policy",
@@ -46,7 +49,15 @@ export function PublicAccess({ bucket, report: { grants, isComplete } }: ReportP
   );
 }
 
-export function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {
+/** Loads the report for an editor, and again whenever it has read another policy. */
+export function CurrentAccess(props: { bucket: string; prefix: string; policy: unknown }) {
+  const { bucket, prefix, policy } = props;
+  const { value: report, error } = useLoad(() => readPublicAccess(bucket, prefix, true), [policy]);
+  if (error !== undefined) return <Fault error={`Public access is unknown. ${messageOf(error)}`} />;
+  return report ? <PublicAccess {...{ bucket, report }} /> : <Loading />;
+}
+
+function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {
   return grants.map(({ action, pattern, outcome, source }) => {
     const what = `${VERBS[action]} ${pathOfGrant(bucket, pattern)}`;
     const by = SOURCES[source];

@@ -8,7 +8,7 @@ import { EraseDialog } from "./erase_dialog.tsx";
 import { NewFolderDialog, SizeDialog } from "./folder_dialogs.tsx";
 import { RecoverDialog, RestoreDialog } from "./history_dialogs.tsx";
 import type { SelectionDialogProps } from "./selection.ts";
-import { ShareFolderDialog } from "./share_dialog.tsx";
+import { ShareDialog } from "./share_dialog.tsx";
 import { TimeDialog } from "./time_dialog.tsx";
 import { ZipDialog } from "./zip_dialog.tsx";
 
@@ -22,7 +22,7 @@ export const DIALOGS = {
   recover: RecoverDialog,
   rename: RenameDialog,
   restore: RestoreDialog,
-  share: ShareFolderDialog,
+  share: ({ selection }) => <ShareDialog bucket={selection.bucket} path={selection.prefix} />,
   size: SizeDialog,
   time: TimeDialog,
   zip: ZipDialog,

@@ -145,7 +145,9 @@ function Details(props: ObjectPanelProps & { readonly details: Shown }) {
         {at === undefined
           ? (
             <>
-              <DialogButton icon="link" dialog={<ShareDialog {...props} />}>Share</DialogButton>
+              <DialogButton icon="link" dialog={<ShareDialog bucket={bucket} path={objectKey} />}>
+                Share
+              </DialogButton>
               {may.delete && (
                 <Button icon="trash" kind="danger" onPress={act("delete")}>Delete</Button>
               )}

@@ -6,27 +6,27 @@ import { SERVER } from "../../api/server.ts";
 import { folderAccessForm } from "../../forms/policy_forms.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
+import { Choice } from "../../parts/field.tsx";
 import { notify, warn } from "../../parts/notices.tsx";
 import { encodePath } from "../../parts/route.ts";
-import { Fault, Loading } from "../../parts/states.tsx";
 import { useEditor } from "../../parts/use_editor.ts";
-import { useLoad } from "../../parts/use_load.ts";
-import { PublicAccess, warnIfPublic } from "../public_access.tsx";
+import { CurrentAccess, warnIfPublic } from "../public_access.tsx";
 import type { SelectionDialogProps } from "./selection.ts";
+
+const LEVELS = { private: "Private, with all subfolders", public: "Public, with all subfolders" };
 
 export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogProps) {
   const form = folderAccessForm(bucket, prefix);
   const toggle = (_: string, opened: string) => ({
-    level: form.read(opened)["level"] === "public" ? "private" : "public",
+    level: form.read(opened)["level"] === "private" ? "public" : "private",
   });
   const editor = useEditor(bucketPolicySource(bucket), form, toggle);
-  const readReport = () => readPublicAccess(bucket, prefix, true);
-  const { value: report, error } = useLoad(readReport, [editor.document]);
   const isRemoval = editor.values["level"] === "private";
   const tell = async () => {
     if (isRemoval) return await warnIfPublic(bucket, prefix) || notify("Public access removed");
-    const [read] = (await readReport()).grants.filter(({ action }) => action === "read");
-    if (read?.outcome === "allowed") notify("The folder is public");
+    const { grants } = await readPublicAccess(bucket, prefix, false);
+    const reads = grants.filter(({ action }) => action === "read");
+    if (reads.length === 1 && reads[0]?.outcome === "allowed") notify("The folder is public");
     else warn("The policy was saved, but a Deny statement or the public access block limits it.");
   };
   return (
@@ -39,11 +39,10 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
       onSaved={tell}
     >
       <p class="key">{bucket}/{prefix}</p>
-      {report
-        ? <PublicAccess {...{ bucket, report }} />
-        : error
-        ? <Fault error={error} />
-        : <Loading />}
+      <CurrentAccess {...{ bucket, prefix }} policy={editor.document} />
+      {form.read(editor.document ?? "")["level"] === "custom" && (
+        <Choice label="Make this folder" {...editor.bind("level")} options={LEVELS} />
+      )}
       <p class="hint">
         {isRemoval
           ? "This removes the policy's public statements for the folder, its listing and its subfolders."

@@ -1,6 +1,7 @@
 /** A dialog that creates a time-limited link to an object or a folder. */
 
 import { client } from "../../api/client.ts";
+import { folderOf } from "../../api/objects.ts";
 import { share } from "../../api/share.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
@@ -8,7 +9,6 @@ import { Choice, useField } from "../../parts/field.tsx";
 import { formatDateTime } from "../../parts/format.ts";
 import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import type { ObjectProps, SelectionDialogProps } from "./selection.ts";
 
 const TIMES = {
   3600: "1 hour",
@@ -19,23 +19,11 @@ const TIMES = {
   31536000: "1 year",
 };
 
-interface LinkDialogProps {
-  readonly bucket: string;
-  readonly path: string;
-  /** The phrase that names what the link gives. */
-  readonly subject: string;
-}
-
-export function ShareDialog({ bucket, objectKey }: ObjectProps) {
-  return <LinkDialog bucket={bucket} path={objectKey} subject="this object" />;
-}
-
-export function ShareFolderDialog({ selection: { bucket, prefix } }: SelectionDialogProps) {
-  const subject = `everything in ${bucket}/${prefix}, including files that are added later,`;
-  return <LinkDialog bucket={bucket} path={prefix} subject={subject} />;
-}
-
-function LinkDialog({ bucket, path, subject }: LinkDialogProps) {
+/** A path that is empty or ends in a slash is shared as a folder, even if it is an object's key. */
+export function ShareDialog({ bucket, path }: { readonly bucket: string; readonly path: string }) {
+  const subject = path === folderOf(path)
+    ? `everything in ${bucket}/${path}, including files that are added later,`
+    : "this object";
   const [seconds, secondsField] = useField("86400");
   const { value: link, error } = useLoad(() => share(bucket, path, Number(seconds)), [seconds]);
   const limit = client.session.signOn

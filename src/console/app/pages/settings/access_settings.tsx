@@ -9,8 +9,7 @@ import { textIn } from "../../forms/xml_tree.ts";
 import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
 import { useEditor } from "../../parts/use_editor.ts";
-import { useLoad } from "../../parts/use_load.ts";
-import { PublicAccess, warnIfPublic } from "../public_access.tsx";
+import { CurrentAccess, PublicAccess, warnIfPublic } from "../public_access.tsx";
 import { findPolicyFaults } from "./policy_faults.ts";
 import { type EditorProps, formSetting, type SettingKind } from "./setting.tsx";
 
@@ -69,14 +68,13 @@ function AccessDialog({ bucket, onSaved }: EditorProps) {
   const form = accessForm(bucket);
   const editor = useEditor(bucketPolicySource(bucket), form);
   const isCustom = form.read(editor.document ?? "")["level"] === "custom";
-  const { value: report } = useLoad(() => readPublicAccess(bucket, "", true), [editor.document]);
   const finish = async () => {
     onSaved();
     if (editor.values["level"] === "private") await warnIfPublic(bucket, "");
   };
   return (
     <EditorDialog title="Public access" editor={editor} describe={describePolicy} onSaved={finish}>
-      {report && <PublicAccess {...{ bucket, report }} />}
+      <CurrentAccess bucket={bucket} prefix="" policy={editor.document} />
       <Choice
         label="Who can read"
         {...editor.bind("level")}
