@@ -71,6 +71,12 @@ export function foldersOfValues(values: Values): readonly MemberFolder[] {
   });
 }
 
+/** Returns the text of a policy with one Allow statement, from which a user can start. */
+export function templateOf(statement: object): string {
+  const Statement = [{ Effect: "Allow", ...statement }];
+  return JSON.stringify({ Version: "2012-10-17", Statement }, null, 2);
+}
+
 /** Indents a document that was stored on one line. Any other document keeps its layout. */
 export function formatPolicy(policy: string): string {
   const isLaidOut = policy === "" || policy.trim().includes("\n");

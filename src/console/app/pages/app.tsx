@@ -8,6 +8,7 @@ import { signOut } from "../api/sign_in.ts";
 import { isCallback } from "../api/sign_on.ts";
 import { Button } from "../parts/button.tsx";
 import { DialogButton } from "../parts/dialog.tsx";
+import { capitalize } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";
 import { lazy, Loading } from "../parts/states.tsx";
 import { Notices } from "../parts/notices.tsx";
@@ -163,5 +164,5 @@ function Page({ route }: { readonly route: Route }) {
 function titleOf(route: Route): string {
   if (route.page === "objects") return `${route.bucket}/${route.prefix}`;
   if ("bucket" in route) return `${route.bucket}: ${route.page}`;
-  return route.page.charAt(0).toUpperCase() + route.page.slice(1);
+  return capitalize(route.page);
 }

@@ -13,18 +13,27 @@ import {
 } from "../api/buckets.ts";
 import { listTargets } from "../api/replication.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
-import { Button } from "../parts/button.tsx";
-import { Dialog } from "../parts/dialog.tsx";
+import { SettingsLink } from "../parts/button.tsx";
+import { Dialog, DialogButton } from "../parts/dialog.tsx";
 import { Field, Switch, useField } from "../parts/field.tsx";
 import { formatCount, formatDate, formatDateTime } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";
 import { usePermissions } from "../parts/permissions.ts";
 import { goTo, linkTo } from "../parts/route.ts";
 import { Empty, Loading, Pending } from "../parts/states.tsx";
+import { Table } from "../parts/table.tsx";
 import { useLoad } from "../parts/use_load.ts";
 import { BucketBadges, type BucketFacts, BucketSize, readFacts } from "./bucket_facts.tsx";
 import { findFolders, FolderList } from "./folder_list.tsx";
 import { formatAge } from "./status/time.tsx";
+
+const COLUMNS = {
+  Name: "",
+  Objects: "number",
+  Size: "number size",
+  Created: "wide-only",
+  Settings: "unseen",
+};
 
 /** The number of buckets above which a search field is shown. */
 const SEARCH_THRESHOLD = 8;
@@ -36,7 +45,6 @@ const STALE_SECONDS = 5;
 export function BucketsPage() {
   const may = usePermissions();
   const [search, setSearch] = useState("");
-  const [isCreating, setCreating] = useState(false);
   const { value: buckets, error, reload } = useLoad(listBuckets, []);
   const names = buckets?.map(({ name }) => name).join() ?? "";
   const totals = useLoad((signal) => findTotals(buckets ?? [], signal), [names]).value;
@@ -57,13 +65,7 @@ export function BucketsPage() {
 
   const ageSeconds = Math.max(0, ...Array.from(totals?.values() ?? [], (one) => one.ageSeconds));
   const create = may.createBucket && (
-    <Button
-      kind="main"
-      icon="plus"
-      onPress={() => setCreating(true)}
-    >
-      Create bucket
-    </Button>
+    <DialogButton kind="main" icon="plus" dialog={<CreateBucket />}>Create bucket</DialogButton>
   );
   return (
     <>
@@ -107,7 +109,6 @@ export function BucketsPage() {
         <p class="toolbar hint">The objects were counted {formatAge(ageSeconds)}.</p>
       )}
       {folders.length > 0 && <FolderList folders={folders} />}
-      {isCreating && <CreateBucket onClose={() => setCreating(false)} />}
     </>
   );
 }
@@ -138,56 +139,34 @@ function BucketTable({ buckets, totals, facts, targets }: BucketTableProps) {
   const may = usePermissions();
   const unknown = totals && <span class="hint">Unknown</span>;
   return (
-    <table class="list">
-      <thead>
-        <tr>
-          <th>Name</th>
-          <th class="number">Objects</th>
-          <th class="number size">Size</th>
-          <th class="wide-only">Created</th>
-          <th>
-            <span class="unseen">Settings</span>
-          </th>
-        </tr>
-      </thead>
-      <tbody>
-        {buckets.map(({ name, created }) => {
-          const total = totals?.get(name);
-          const least = total?.isLowerBound ? "> " : "";
-          return (
-            <tr key={name}>
-              <td class="name">
-                <a href={linkTo({ page: "objects", bucket: name, prefix: "" })}>
-                  <Icon name="bucket" />
-                  {name}
-                </a>
-                <BucketBadges
-                  facts={facts.get(name)}
-                  targets={targets.filter(({ bucket }) => bucket === name)}
-                />
-              </td>
-              <td class="number">{total ? least + formatCount(total.objects) : unknown}</td>
-              <td class="number">
-                {total ? <BucketSize total={total} facts={facts.get(name)} /> : unknown}
-              </td>
-              <td class="wide-only" title={formatDateTime(created)}>{formatDate(created)}</td>
-              <td class="actions">
-                {may.settings && (
-                  <a
-                    class="button quiet bare"
-                    href={linkTo({ page: "settings", bucket: name })}
-                    aria-label={`Settings for ${name}`}
-                    title="Settings"
-                  >
-                    <Icon name="settings" />
-                  </a>
-                )}
-              </td>
-            </tr>
-          );
-        })}
-      </tbody>
-    </table>
+    <Table columns={COLUMNS}>
+      {buckets.map(({ name, created }) => {
+        const total = totals?.get(name);
+        const least = total?.isLowerBound ? "> " : "";
+        return (
+          <tr key={name}>
+            <td class="name">
+              <a href={linkTo({ page: "objects", bucket: name, prefix: "" })}>
+                <Icon name="bucket" />
+                {name}
+              </a>
+              <BucketBadges
+                facts={facts.get(name)}
+                targets={targets.filter(({ bucket }) => bucket === name)}
+              />
+            </td>
+            <td class="number">{total ? least + formatCount(total.objects) : unknown}</td>
+            <td class="number">
+              {total ? <BucketSize total={total} facts={facts.get(name)} /> : unknown}
+            </td>
+            <td class="wide-only" title={formatDateTime(created)}>{formatDate(created)}</td>
+            <td class="actions">
+              {may.settings && <SettingsLink bucket={name} label={`Settings for ${name}`} />}
+            </td>
+          </tr>
+        );
+      })}
+    </Table>
   );
 }
 
@@ -204,7 +183,7 @@ async function findTotals(
   return totals;
 }
 
-function CreateBucket({ onClose }: { readonly onClose: () => void }) {
+function CreateBucket() {
   const [name, nameField] = useField();
   const [hasLock, setLock] = useState(false);
   const submit = async () => {
@@ -214,7 +193,7 @@ function CreateBucket({ onClose }: { readonly onClose: () => void }) {
     goTo({ page: "objects", bucket: name, prefix: "" });
   };
   return (
-    <Dialog title="Create bucket" action="Create" onClose={onClose} onSubmit={submit}>
+    <Dialog title="Create bucket" action="Create" onSubmit={submit}>
       <Field
         label="Name"
         {...nameField}

@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { notifyError, withdrawError } from "./notices.tsx";
 import { Icon, type IconName } from "./icon.tsx";
+import { linkTo } from "./route.ts";
 
 export interface ButtonProps {
   /** The click handler. If it returns a promise that rejects, the error is shown to the user. */
@@ -50,5 +51,17 @@ export function Button(props: ButtonProps) {
 export function LinkButton({ onPress, label, children }: ButtonProps) {
   return (
     <button type="button" class="as-link" onClick={onPress} aria-label={label}>{children}</button>
+  );
+}
+
+/** A link to a bucket's settings that looks like an icon-only button. */
+export function SettingsLink(
+  { bucket, label }: { readonly bucket: string; readonly label: string },
+) {
+  const href = linkTo({ page: "settings", bucket });
+  return (
+    <a class="button quiet bare" href={href} aria-label={label} title={label}>
+      <Icon name="settings" />
+    </a>
   );
 }

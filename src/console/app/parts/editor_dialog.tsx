@@ -1,11 +1,11 @@
 /** The dialog around the fields of an editor. */
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
 import { formatPolicy } from "../forms/policy_forms.ts";
 import { Dialog, type DialogProps } from "./dialog.tsx";
 import { Fault } from "./states.tsx";
 import type { Editor } from "./use_editor.ts";
+import { useQuestion } from "./use_question.ts";
 
 export interface QuestionProps {
   readonly onClose: () => void;
@@ -25,14 +25,13 @@ export interface EditorDialogProps<Document> extends Omit<DialogProps, "onSubmit
 export function EditorDialog<Document>(props: EditorDialogProps<Document>) {
   const { editor, describe, ask, onSaved, children, ...dialog } = props;
   const { document, error } = editor;
-  const [question, setQuestion] = useState<ComponentChildren>();
+  const [question, askUser] = useQuestion<string | undefined | false>();
   const submit = async () => {
-    const approval = await new Promise<string | undefined>((onConfirm, reject) => {
-      const onClose = () => reject(new Error("Nothing was saved."));
-      const asked = ask?.(editor.preview(), { onConfirm, onClose });
-      if (asked) setQuestion(asked);
-      else onConfirm(undefined);
-    }).finally(() => setQuestion(undefined));
+    const approval = await askUser((onConfirm) =>
+      ask?.(editor.preview(), { onConfirm, onClose: () => onConfirm(false) }) ||
+      void onConfirm(undefined)
+    );
+    if (approval === false) throw new Error("Nothing was saved.");
     await editor.save({}, approval);
     await onSaved();
   };

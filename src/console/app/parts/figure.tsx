@@ -21,10 +21,15 @@ export function Figure({ name, value, hint, children }: FigureProps) {
   );
 }
 
-export function PairList({ pairs }: { readonly pairs: readonly (readonly [string, string])[] }) {
+type Pair = readonly [name: string, value: string | undefined];
+
+/** Omits the pairs whose value is undefined. */
+export function PairList({ pairs }: { readonly pairs: readonly Pair[] }) {
   return (
     <dl class="facts">
-      {pairs.map(([name, value]) => <Figure key={name} {...{ name, value }} />)}
+      {pairs.map(([name, value]) =>
+        value !== undefined && <Figure key={name} {...{ name, value }} />
+      )}
     </dl>
   );
 }

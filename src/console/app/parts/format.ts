@@ -24,6 +24,10 @@ export function counted(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
+export function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 /** Formats a date as "14:05" for today, "12 Mar" for this year, and "12 Mar 2024" otherwise. */
 export function formatDate(date: Date): string {
   const now = new Date();

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren, FunctionComponent } from "preact";
 import { messageOf } from "../api/server_error.ts";
+import { formatCount } from "./format.ts";
 import { Icon, type IconName } from "./icon.tsx";
 import { useLoad } from "./use_load.ts";
 
@@ -39,6 +40,17 @@ export function Pending(
 /** Shows the message of an error, if there is one. */
 export function Fault({ error }: { readonly error: unknown }) {
   return error === undefined ? null : <p class="fault" role="alert">{messageOf(error)}</p>;
+}
+
+/** Marks a screen that polls the server, if its last request has failed. */
+export function OutOfDate({ error }: { readonly error: unknown }) {
+  if (error === undefined) return null;
+  return <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>;
+}
+
+/** Counts the entries that a list does not show, if there are any. */
+export function More({ count, isFault }: { readonly count: number; readonly isFault?: boolean }) {
+  return count > 0 ? <p class={isFault ? "fault" : ""}>and {formatCount(count)} more</p> : null;
 }
 
 export function Loading() {

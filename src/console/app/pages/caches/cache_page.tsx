@@ -68,7 +68,7 @@ function Figures({ cache }: { readonly cache: CacheStats }) {
     formatBytes(sizeBytes);
   return (
     <dl class="figures">
-      <Figure name="Hit rate" value={hitRate === null ? "No lookups" : formatShare(hitRate)}>
+      <Figure name="Hit rate" value={formatShare(hitRate, "No lookups")}>
         <dd class="hint">
           {counted(hits, "hit")}, {formatCount(misses)} {misses === 1 ? "miss" : "misses"}
         </dd>
@@ -77,7 +77,7 @@ function Figures({ cache }: { readonly cache: CacheStats }) {
         )}
       </Figure>
       <Figure name="Served" value={formatBytes(cache.servedBytes)} />
-      <Figure name="Fill" value={fill === null ? "Unknown" : formatShare(fill)} hint={used} />
+      <Figure name="Fill" value={formatShare(fill, "Unknown")} hint={used} />
       <Figure
         name="Evictions"
         value={formatCount(cache.evictions)}

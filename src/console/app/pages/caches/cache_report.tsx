@@ -2,12 +2,12 @@
 
 import type { ComponentChildren } from "preact";
 import type { AccessKeyStats, CacheStatsReport } from "../../../../api/admin/cache_stats.ts";
-import { hasCode, messageOf } from "../../api/server_error.ts";
+import { hasCode } from "../../api/server_error.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
-import { Empty, Pending, Refused } from "../../parts/states.tsx";
+import { Empty, OutOfDate, Pending, Refused } from "../../parts/states.tsx";
 import { isRefusal, useReport } from "../../parts/use_polling.ts";
-import { Table } from "../../parts/table.tsx";
+import { type Cells, Table } from "../../parts/table.tsx";
 import { withLocalTimes } from "../status/time.tsx";
 
 const COLUMNS = { "Access key": "", Requests: "number", Uploaded: "number", Downloaded: "number" };
@@ -39,9 +39,7 @@ export function CacheReport({ bucket, header, children }: CacheReportProps) {
     <>
       <header class="page-head">{header(report, reload)}</header>
       <div class="status-page caches">
-        {error !== undefined && (
-          <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>
-        )}
+        <OutOfDate error={error} />
         <p class={isPartial ? "health bad" : "hint"}>{withLocalTimes(report.scope)}</p>
         {children(report)}
       </div>
@@ -60,29 +58,24 @@ export function AccessKeys({ title, rows }: AccessKeysProps) {
       <h2>{title}</h2>
       {rows.length === 0
         ? <p class="hint">There have been no requests yet.</p>
-        : (
-          <Table columns={COLUMNS}>
-            {rows.map(({ accessKey, user, ...row }) => {
-              const least = row.unmeasuredRequests > 0 ? "≥ " : "";
-              return (
-                <tr key={`${accessKey} ${user}`}>
-                  <td>
-                    {accessKey} {user !== null && user !== accessKey && <small>{user}</small>}
-                  </td>
-                  <td class="number">{formatCount(row.requests)}</td>
-                  <td class="number">{least + formatBytes(row.receivedBytes)}</td>
-                  <td class="number">{least + formatBytes(row.sentBytes)}</td>
-                </tr>
-              );
-            })}
-          </Table>
-        )}
+        : <Table columns={COLUMNS} rows={rows.map(cellsOf)} />}
     </section>
   );
 }
 
+function cellsOf({ accessKey, user, ...row }: AccessKeyStats): Cells {
+  const least = row.unmeasuredRequests > 0 ? "≥ " : "";
+  return {
+    "Access key": <>{accessKey} {user !== null && user !== accessKey && <small>{user}</small>}</>,
+    Requests: formatCount(row.requests),
+    Uploaded: least + formatBytes(row.receivedBytes),
+    Downloaded: least + formatBytes(row.sentBytes),
+  };
+}
+
 /** Formats a share from 0 to 1. Only exactly none and all are shown as 0% and 100%. */
-export function formatShare(share: number): string {
+export function formatShare(share: number | null, unknown: string): string {
+  if (share === null) return unknown;
   if (share > 0 && share < 0.01) return "< 1%";
   return `${Math.min(Math.round(100 * share), share < 1 ? 99 : Infinity)}%`;
 }

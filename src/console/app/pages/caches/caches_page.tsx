@@ -8,7 +8,7 @@ import { client } from "../../api/client.ts";
 import { SERVER } from "../../api/server.ts";
 import { Button } from "../../parts/button.tsx";
 import { CopyText } from "../../parts/copy_text.tsx";
-import { Dialog } from "../../parts/dialog.tsx";
+import { Dialog, DialogButton, useClose } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
@@ -29,78 +29,49 @@ const COLUMNS = {
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 
 export function CachesPage() {
-  const [isCreating, setCreating] = useState(false);
-  const [created, setCreated] = useState<CreatedCache>();
-  return (
+  const header = (_: unknown, reload: () => void) => (
     <>
-      <CacheReport
-        header={(_, reload) => (
-          <>
-            <h1>Caches</h1>
-            <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create cache</Button>
-            {isCreating && (
-              <CreateCacheDialog
-                onClose={() => setCreating(false)}
-                onCreated={(cache) => {
-                  setCreated(cache);
-                  reload();
-                }}
-              />
-            )}
-          </>
-        )}
-      >
-        {({ caches, accessKeys }) => (
-          <>
-            {caches.length > 0
-              ? <CacheTable caches={caches} />
-              : (
-                <Empty icon="cache" title="No caches yet">
-                  <p>
-                    A cache shares build results between machines, for tools such as Gradle, Bazel,
-                    Nx and Turborepo. When it is full, it evicts the least recently used entries.
-                  </p>
-                </Empty>
-              )}
-            <AccessKeys title="All requests by access key" rows={accessKeys} />
-          </>
-        )}
-      </CacheReport>
-      {created && !isCreating && (
-        <CreatedDialog
-          cache={created}
-          onClose={() => setCreated(undefined)}
-        />
-      )}
+      <h1>Caches</h1>
+      <DialogButton kind="main" icon="plus" dialog={<CreateCacheDialog onCreated={reload} />}>
+        Create cache
+      </DialogButton>
     </>
+  );
+  return (
+    <CacheReport header={header}>
+      {({ caches, accessKeys }) => (
+        <>
+          {caches.length > 0
+            ? <CacheTable caches={caches} />
+            : (
+              <Empty icon="cache" title="No caches yet">
+                <p>
+                  A cache shares build results between machines, for tools such as Gradle, Bazel, Nx
+                  and Turborepo. When it is full, it evicts the least recently used entries.
+                </p>
+              </Empty>
+            )}
+          <AccessKeys title="All requests by access key" rows={accessKeys} />
+        </>
+      )}
+    </CacheReport>
   );
 }
 
 function CacheTable({ caches }: { readonly caches: readonly CacheStats[] }) {
-  return (
-    <Table class="cache-list" columns={COLUMNS}>
-      {caches.map(({ bucket, hitRate, servedBytes, evictions, fill, sizeBytes }) => (
-        <tr key={bucket}>
-          <td>
-            <a href={linkTo({ page: "cache", bucket })}>{bucket}</a>
-          </td>
-          <td class="number">{hitRate === null ? "No lookups" : formatShare(hitRate)}</td>
-          <td class="number wide-only">{formatBytes(servedBytes)}</td>
-          <td class="number wide-only">{formatCount(evictions)}</td>
-          <td class="number">{fill === null ? "Unknown" : formatShare(fill)}</td>
-          <td class="number">{formatBytes(sizeBytes)}</td>
-        </tr>
-      ))}
-    </Table>
-  );
+  const rows = caches.map(({ bucket, hitRate, servedBytes, evictions, fill, sizeBytes }) => ({
+    Name: <a href={linkTo({ page: "cache", bucket })}>{bucket}</a>,
+    "Hit rate": formatShare(hitRate, "No lookups"),
+    Served: formatBytes(servedBytes),
+    Evictions: formatCount(evictions),
+    Fill: formatShare(fill, "Unknown"),
+    Size: formatBytes(sizeBytes),
+  }));
+  return <Table class="cache-list" columns={COLUMNS} rows={rows} />;
 }
 
-interface CreateProps {
-  readonly onCreated: (cache: CreatedCache) => void;
-  readonly onClose: () => void;
-}
-
-function CreateCacheDialog({ onCreated, onClose }: CreateProps) {
+function CreateCacheDialog({ onCreated }: { readonly onCreated: () => void }) {
+  const [created, setCreated] = useState<CreatedCache>();
   const [name, nameField] = useField();
   const [size, sizeField] = useField();
   const [unused, unusedField] = useField();
@@ -117,10 +88,13 @@ function CreateCacheDialog({ onCreated, onClose }: CreateProps) {
       ...limits,
       ...(!LOOPBACK.test(hostname) && { origin }),
     };
-    onCreated(await (await client.command("caches/create", fields)).json());
+    setCreated(await (await client.command("caches/create", fields)).json());
+    onCreated();
   };
+  // The form is replaced before its submission ends, which then does not close the dialog.
+  if (created !== undefined) return <CreatedDialog {...created} />;
   return (
-    <Dialog title="Create cache" action="Create" onClose={onClose} onSubmit={submit}>
+    <Dialog title="Create cache" action="Create" onSubmit={submit}>
       <Field
         label="Name"
         {...nameField}
@@ -144,8 +118,8 @@ function CreateCacheDialog({ onCreated, onClose }: CreateProps) {
 }
 
 /** Shows a new cache's tokens and the settings for each tool. */
-function CreatedDialog({ cache, onClose }: { cache: CreatedCache; onClose: () => void }) {
-  const { name, url, writeToken, readToken, settings, warnings } = cache;
+function CreatedDialog({ name, url, writeToken, readToken, settings, warnings }: CreatedCache) {
+  const onClose = useClose();
   const [tool, toolField] = useField(settings[0]?.tool ?? "");
   const values = {
     "URL": url,
@@ -156,7 +130,6 @@ function CreatedDialog({ cache, onClose }: { cache: CreatedCache; onClose: () =>
     <Dialog
       title={`The cache ${name} is ready`}
       isWide
-      onClose={onClose}
       footer={<Button kind="main" onPress={onClose}>Done</Button>}
     >
       <p>

@@ -1,6 +1,5 @@
 /** The dialogs that rename, move and copy objects and folders. */
 
-import { useState } from "preact/hooks";
 import { folderOf } from "../../api/objects.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
@@ -8,15 +7,11 @@ import { counted, formatCount } from "../../parts/format.ts";
 import { notify, warn } from "../../parts/notices.tsx";
 import { useFolderPermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
+import { useQuestion } from "../../parts/use_question.ts";
 import { useFolderPicker } from "../folder_picker.tsx";
 import type { CopyPlan } from "./copy_selection.ts";
 import { findLeftBehind } from "./left_behind.ts";
 import type { Selection, SelectionDialogProps } from "./selection.ts";
-
-interface Question {
-  readonly warnings: readonly string[];
-  readonly resolve: (isConfirmed: boolean) => void;
-}
 
 export function RenameDialog(props: SelectionDialogProps) {
   const { selection: { bucket, entries: [entry] } } = props;
@@ -77,10 +72,19 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
  * confirmation if the plan has warnings.
  */
 function useCopy({ selection, onChange }: SelectionDialogProps) {
-  const [question, setQuestion] = useState<Question>();
+  const [confirmation, ask] = useQuestion<boolean>();
   const confirm = (warnings: readonly string[]) =>
-    new Promise<boolean>((resolve) => setQuestion({ warnings, resolve }))
-      .finally(() => setQuestion(undefined));
+    ask((answer) => (
+      <Dialog
+        title="Continue?"
+        action="Continue"
+        isDanger
+        onClose={() => answer(false)}
+        onSubmit={() => answer(true)}
+      >
+        {warnings.map((text) => <p key={text} class="warning">{text}</p>)}
+      </Dialog>
+    ));
   const run = async (plan: CopyPlan, task: Task): Promise<void> => {
     // The listing is refreshed when the dialog closes, which is after the check below.
     let isChanged = false;
@@ -103,17 +107,6 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
       if (isChanged) onChange();
     }
   };
-  const confirmation = question && (
-    <Dialog
-      title="Continue?"
-      action="Continue"
-      isDanger
-      onClose={() => question.resolve(false)}
-      onSubmit={() => question.resolve(true)}
-    >
-      {question.warnings.map((text) => <p key={text} class="warning">{text}</p>)}
-    </Dialog>
-  );
   return { run, confirmation };
 }
 

@@ -7,13 +7,14 @@ import { SERVER } from "../../api/server.ts";
 import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
+import { More } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { useShown } from "../../parts/use_shown.ts";
-import { EntryNames } from "./entry_names.tsx";
 import { placeOf } from "./restore_selection.ts";
 import { objectPages, type Selection, type SelectionDialogProps } from "./selection.ts";
 import { reportDeletion } from "./undo_deletion.ts";
 
+const NAMES_MAX = 10;
 const UNCERTAIN = "Deleted files can be restored only with versioning, or from a copy.";
 /** A slow copy must not delay a deletion, which then has no Undo. */
 const REACH_MS_MAX = 5_000;
@@ -47,7 +48,8 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
       isDanger
       onSubmit={submit}
     >
-      <EntryNames entries={entries} />
+      {entries.slice(0, NAMES_MAX).map(({ key }) => <p key={key} class="key">{key}</p>)}
+      <More count={entries.length - NAMES_MAX} />
       {folders.length > 0 && (
         <p>Everything inside the {folders.length > 1 ? "folders" : "folder"} is deleted too.</p>
       )}

@@ -5,8 +5,9 @@ import type { EraseReport } from "../../../../copies/replication/erase/erase.ts"
 import { erasePast } from "../../api/replication.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { counted, formatBytes, formatCount } from "../../parts/format.ts";
+import { capitalize, counted, formatBytes } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
+import { More } from "../../parts/states.tsx";
 import { useShown } from "../../parts/use_shown.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 
@@ -61,17 +62,15 @@ function Findings({ report, verb }: { readonly report: EraseReport; readonly ver
             {isDeletedBucket ? `a deleted bucket of this name at ${url}` : url}
           </p>
           {keys.map((key) => <p key={key} class="key">{key}</p>)}
-          {files > keys.length && <p>and {formatCount(files - keys.length)} more</p>}
+          <More count={files - keys.length} />
           {remaining.map(({ key, reason }) => <p key={key} class="fault">{key} remains: {reason}
           </p>)}
-          {remainingFiles > remaining.length && (
-            <p class="fault">and {formatCount(remainingFiles - remaining.length)} more</p>
-          )}
+          <More count={remainingFiles - remaining.length} isFault />
           {problem && <p class="fault">Something may remain: {problem}</p>}
         </div>
       ))}
       {[...remaining, ...refusal ? [refusal] : []].map((text) => (
-        <p key={text} class="fault">{text.charAt(0).toUpperCase() + text.slice(1)}</p>
+        <p key={text} class="fault">{capitalize(text)}</p>
       ))}
       {currentObjects > 0 && (
         <p class="hint">

@@ -10,6 +10,7 @@ import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
 import { counted, formatCount, formatMinute } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
+import { More } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { handedOver } from "../restore_banners.tsx";
 import { localize } from "../status/shown_problems.ts";
@@ -119,14 +120,13 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
 function Changes({ outcome, total }: { readonly outcome: Outcome; readonly total: number }) {
   const { lines, remarks, account } = outcome;
   const faults = account.items.slice(0, LINES_MAX);
-  const unlisted = countProblems(outcome) - faults.length;
   return (
     <>
       {faults.map((it) => <p key={it} class="fault">{it.subject}: {localize(it.reason)}</p>)}
-      {unlisted > 0 && <p class="fault">and {formatCount(unlisted)} more</p>}
+      <More count={countProblems(outcome) - faults.length} isFault />
       <div class="changes">
         {lines.map((line) => <p key={line} class="key">{line}</p>)}
-        {total > lines.length && <p>and {formatCount(total - lines.length)} more</p>}
+        <More count={total - lines.length} />
         {remarks.map((line) => <p key={line} class="hint">Note: {localize(line)}</p>)}
       </div>
     </>

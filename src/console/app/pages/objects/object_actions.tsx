@@ -2,12 +2,10 @@
 
 import { useRef } from "preact/hooks";
 import { startDownload } from "../../api/downloads.ts";
-import { Button } from "../../parts/button.tsx";
+import { Button, SettingsLink } from "../../parts/button.tsx";
 import { formatCount } from "../../parts/format.ts";
-import { Icon } from "../../parts/icon.tsx";
 import { Menu } from "../../parts/menu.tsx";
 import { type FolderPermissions, usePermissions } from "../../parts/permissions.ts";
-import { linkTo } from "../../parts/route.ts";
 import { chosenFiles } from "../../uploads/dropped_files.ts";
 import { addUploads } from "../../uploads/uploads.ts";
 import type { Action } from "./action_dialog.tsx";
@@ -38,16 +36,7 @@ export function FolderActions(props: FolderActionsProps) {
           isAdmin && prefix !== "" && ["Erase the past…", "trash", () => onAction("erase")],
         ]}
       />
-      {may.settings && (
-        <a
-          class="button quiet bare"
-          href={linkTo({ page: "settings", bucket })}
-          aria-label="Bucket settings"
-          title="Bucket settings"
-        >
-          <Icon name="settings" />
-        </a>
-      )}
+      {may.settings && <SettingsLink bucket={bucket} label="Bucket settings" />}
       {at === undefined
         ? may.write && (
           <>

@@ -13,11 +13,11 @@ import {
   writtenOf,
 } from "../../api/history.ts";
 import { type ObjectDetails, readDetails } from "../../api/object_details.ts";
-import type { Entry, Version } from "../../api/objects.ts";
+import { type Entry, folderOf, type Version } from "../../api/objects.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { DialogButton } from "../../parts/dialog.tsx";
-import { Figure } from "../../parts/figure.tsx";
+import { PairList } from "../../parts/figure.tsx";
 import { formatBytes, formatDateTime, formatMinute } from "../../parts/format.ts";
 import { Menu } from "../../parts/menu.tsx";
 import { useFolderPermissions, usePermissions } from "../../parts/permissions.ts";
@@ -25,7 +25,7 @@ import { Pending } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Action } from "./action_dialog.tsx";
-import { MetadataEditor, TagEditor } from "./pairs_editor.tsx";
+import { PairsSections } from "./pairs_editor.tsx";
 import { Preview } from "./preview.tsx";
 import type { ObjectProps } from "./selection.ts";
 import { ShareDialog } from "./share_dialog.tsx";
@@ -45,7 +45,7 @@ type Shown = ObjectDetails | Version;
 
 export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
   const { bucket, objectKey: key, at, revision, onClose } = given;
-  const may = useFolderPermissions(bucket, key.replace(/[^/]*$/, ""));
+  const may = useFolderPermissions(bucket, folderOf(key));
   const { isAdmin } = usePermissions();
   const props = { ...given, may };
   const title = useRef<HTMLHeadingElement>(null);
@@ -105,10 +105,7 @@ export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
         )}
         {details && <Facts details={details} />}
         {details && at === undefined && "etag" in details && (
-          <>
-            <MetadataEditor {...props} details={details} />
-            <TagEditor {...props} />
-          </>
+          <PairsSections {...props} details={details} />
         )}
       </div>
     </aside>
@@ -177,23 +174,17 @@ function Facts({ details }: { readonly details: Shown }) {
     }`,
     Modified: formatDateTime(fileDate ?? modified),
     Stored: fileDate && formatDateTime(modified),
-    ETag: isAdmin ? etag : undefined,
+    ETag: isAdmin && etag ? etag : undefined,
     Encryption: encryption,
     Locked: lock,
   };
   return (
     <>
-      <dl class="facts">
-        {Object.entries(facts).map(([name, value]) =>
-          value && <Figure key={name} name={name} value={value} />
-        )}
-      </dl>
+      <PairList pairs={Object.entries(facts)} />
       {!isAdmin && etag && (
         <details class="technical">
           <summary>Technical details</summary>
-          <dl class="facts">
-            <Figure name="ETag" value={etag} />
-          </dl>
+          <PairList pairs={[["ETag", etag]]} />
         </details>
       )}
     </>

@@ -11,14 +11,15 @@ import type { ObjectProps } from "./selection.ts";
 
 const PairsDialog = lazy(async () => (await import("./pairs_dialog.tsx")).PairsDialog);
 
+/** The metadata is never empty, because it includes the content type. */
+const NO_TAGS = "No tags. Lifecycle rules and policies can filter by tags.";
+
 interface PairsProps extends Omit<PairsDialogProps, "onClose"> {
   readonly pairs: Pairs;
-  /** The text to show when there are no pairs. */
-  readonly hint?: string;
   readonly isEditable: boolean;
 }
 
-function PairsSection({ pairs, hint, isEditable, ...dialog }: PairsProps) {
+function Section({ pairs, isEditable, ...dialog }: PairsProps) {
   const [isOpen, setOpen] = useState(false);
   const label = `Edit ${dialog.title.toLowerCase()}`;
   return (
@@ -27,36 +28,29 @@ function PairsSection({ pairs, hint, isEditable, ...dialog }: PairsProps) {
         <h3>{dialog.title}</h3>
         {isEditable && <LinkButton label={label} onPress={() => setOpen(true)}>Edit</LinkButton>}
       </header>
-      {pairs.length === 0 ? <p class="hint">{hint}</p> : <PairList pairs={pairs} />}
+      {pairs.length === 0 ? <p class="hint">{NO_TAGS}</p> : <PairList pairs={pairs} />}
       {isOpen && <PairsDialog {...dialog} onClose={() => setOpen(false)} />}
     </section>
   );
 }
 
-export function MetadataEditor(props: ObjectProps & { readonly details: ObjectDetails }) {
-  const { bucket, objectKey, may, details, onChange } = props;
-  return (
-    <PairsSection
-      title="Metadata"
-      pairs={[["content-type", details.type], ...Object.entries(details.metadata)]}
-      isEditable={may.write}
-      {...{ bucket, objectKey }}
-      onSaved={onChange}
-    />
-  );
-}
-
-export function TagEditor({ bucket, objectKey, may, revision }: ObjectProps) {
+export function PairsSections(props: ObjectProps & { readonly details: ObjectDetails }) {
+  const { bucket, objectKey, may, details, revision, onChange } = props;
   const { value: tags, reload } = useLoad(() => readTags(bucket, objectKey), [objectKey], revision);
-  if (tags === undefined || (tags.length === 0 && !may.tag)) return null;
+  const pairs: Pairs = [["content-type", details.type], ...Object.entries(details.metadata)];
+  const object = { bucket, objectKey };
   return (
-    <PairsSection
-      title="Tags"
-      pairs={tags}
-      isEditable={may.tag}
-      hint="No tags. Lifecycle rules and policies can filter by tags."
-      {...{ bucket, objectKey }}
-      onSaved={reload}
-    />
+    <>
+      <Section
+        title="Metadata"
+        pairs={pairs}
+        isEditable={may.write}
+        {...object}
+        onSaved={onChange}
+      />
+      {tags && (tags.length > 0 || may.tag) && (
+        <Section title="Tags" pairs={tags} isEditable={may.tag} {...object} onSaved={reload} />
+      )}
+    </>
   );
 }

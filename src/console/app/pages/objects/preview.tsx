@@ -7,10 +7,10 @@ import { useState } from "preact/hooks";
 import { client } from "../../api/client.ts";
 import { contentRequest, type Entry, UNCACHED } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { LinkButton } from "../../parts/button.tsx";
 import { formatBytes } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
+import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { findKind } from "./file_kinds.ts";
 import { isUndecodable, recordDecoding, recordImageError } from "./undecodable.ts";
@@ -74,7 +74,7 @@ function TextPreview({ bucket, object, object: { sizeBytes } }: PreviewProps) {
     });
     return await (await reply.blob()).slice(0, TEXT_BYTES_MAX).text();
   }, []);
-  if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
+  if (error !== undefined) return <Fault error={error} />;
   return (
     <>
       <pre tabIndex={0} role="region" aria-label="Object content">{text}</pre>

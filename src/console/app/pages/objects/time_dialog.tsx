@@ -4,12 +4,12 @@ import { useState } from "preact/hooks";
 import type { Moment } from "../../../../copies/restore/moments.ts";
 import { readVersioning } from "../../api/bucket_settings.ts";
 import { findPast, listMoments } from "../../api/history.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { Button, LinkButton } from "../../parts/button.tsx";
 import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { formatCount, formatMinute } from "../../parts/format.ts";
 import { goTo } from "../../parts/route.ts";
+import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 
@@ -82,7 +82,7 @@ function MomentList(props: Place & { readonly onChoose: (at: Date) => void }) {
     await requireHistory(props);
     return await listMoments(bucket, path, signal);
   }, [bucket, path]);
-  if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
+  if (error !== undefined) return <Fault error={error} />;
   if (value === undefined) return <p class="hint" role="status">Looking for changes…</p>;
   const { moments, problem } = value;
   return (

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { restoreVersion } from "../../api/copy.ts";
 import { startDownload } from "../../api/downloads.ts";
 import { type History, timeOf, writtenOf } from "../../api/history.ts";
-import { deleteAll, type Version } from "../../api/objects.ts";
+import { deleteAll, folderOf, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
 import { Closer, DialogButton } from "../../parts/dialog.tsx";
 import { formatBytes, formatMinute, formatMoment } from "../../parts/format.ts";
@@ -24,7 +24,7 @@ export function VersionList(props: VersionListProps) {
   const { bucket, objectKey: key, may, history, shown, onChange } = props;
   const [restoring, setRestoring] = useState<Version>();
   if (history.every(({ isLatest, isDeleted }) => isLatest && !isDeleted)) return null;
-  const folder = { bucket, prefix: key.replace(/[^/]*$/, "") };
+  const folder = { bucket, prefix: folderOf(key) };
   const isVersioned = history.some(({ versionId = "null" }) => versionId !== "null");
   const restore = async (version: Version) => {
     if (version.stateId !== undefined) return setRestoring(version);

@@ -6,7 +6,7 @@ import { listBuckets } from "../../api/buckets.ts";
 import { addTarget } from "../../api/replication.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
-import { counted, formatSeconds } from "../../parts/format.ts";
+import { capitalize, counted, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
@@ -74,7 +74,7 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     const { fallbacks, newKeyId } = isWhole
       ? await addTarget({ ...target, excluded, ...(encrypts && { encrypts }) })
       : await addTarget({ ...target, prefix: form.prefix || undefined }, form.bucket.trim());
-    const notes = fallbacks.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
+    const notes = fallbacks.map((text) => `${capitalize(text)}.`);
     notify([isWhole ? "Added the target." : "Added the rule.", ...notes].join(" "));
     onAdded(newKeyId);
   };

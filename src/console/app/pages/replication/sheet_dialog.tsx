@@ -1,9 +1,9 @@
 /** The dialog that shows the recovery key of an encrypted copy, with the command that uses it. */
 
 import { readSheet } from "../../api/replication.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
+import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
 export function SheetDialog(
@@ -13,7 +13,7 @@ export function SheetDialog(
   const footer = sheet && <Button onPress={() => print()}>Print</Button>;
   return (
     <Dialog title="Recovery sheet" isWide footer={footer} {...(onClose && { onClose })}>
-      {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
+      <Fault error={error} />
       {sheet && <pre class="sheet">{sheet.join("\n")}</pre>}
     </Dialog>
   );

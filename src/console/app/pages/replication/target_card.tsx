@@ -7,6 +7,7 @@ import type { ReplicationRule } from "../../../../store/rules/replication_target
 import { client } from "../../api/client.ts";
 import { removeRule } from "../../api/replication.ts";
 import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
+import { Figure } from "../../parts/figure.tsx";
 import {
   counted,
   formatBytes,
@@ -15,8 +16,7 @@ import {
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
-import { ProblemCard } from "../status/problem_card.tsx";
-import { summarize } from "../status/shown_problems.ts";
+import { Problems } from "../status/problem_card.tsx";
 import { formatKeep } from "./add_rule_dialog.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
 import { VerifyDialog } from "./verify_dialog.tsx";
@@ -45,10 +45,9 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
       {...{ target, buckets, bucket, onChange }}
       canChange={canChange && !target.serverTargetId}
     >
-      {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
       {target.currentAsOf && <p class="hint">Current as of {target.currentAsOf}</p>}
       {target.searchNote && <p class="hint">Files: {target.searchNote}</p>}
-      <Problems {...target} />
+      <Problems problems={target.problemDetails} onChange={onChange} />
       {failures.length > 0 && (
         <details>
           <summary>
@@ -67,21 +66,6 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
   );
 }
 
-function Problems(report: Pick<TargetReport, "problemDetails">) {
-  const all = report.problemDetails;
-  const problems = all.filter(({ isExpected }) => !isExpected);
-  return (
-    <>
-      {problems.length > 0 && (
-        <ul class="problems">{problems.map((it, at) => <ProblemCard key={at} problem={it} />)}</ul>
-      )}
-      {all.filter(({ isExpected }) => isExpected).map((it, at) => (
-        <p key={at} class="hint">{summarize(it)}</p>
-      ))}
-    </>
-  );
-}
-
 interface ServerTargetCardProps extends Omit<TargetCardProps, "target"> {
   readonly server: ServerTargetReport;
   /** The targets of the buckets that this target receives. */
@@ -96,7 +80,7 @@ export function ServerTargetCard({ server, buckets, canChange, onChange }: Serve
   };
   return (
     <Card target={server} {...{ buckets, facts, canChange, onChange }}>
-      <Problems {...server} />
+      <Problems problems={server.problemDetails} onChange={onChange} />
       <p>
         All buckets except caches{excluded.length > 0 && ` and ${excluded.join(", ")}`}
         {!server.past && `, ${server.copiesDeletions ? "with" : "without"} deletions`}
@@ -125,6 +109,8 @@ function Card({ target, bucket, buckets, facts, canChange, onChange, children }:
   const hasSettings = bucket === undefined || !/^https?:/.test(url);
   const query = bucket === undefined ? { all: "true", id } : { bucket, id };
   const remove = () => client.command("replication/remove", undefined, { query }).then(onChange);
+  const shown = Object.entries({ ...factsOf(target, buckets), ...facts });
+  const drillNote = buckets.find((it) => it.drillNote)?.drillNote;
   const verify = <VerifyDialog {...{ url, hasSettings, buckets }} />;
   return (
     <article class="target">
@@ -146,13 +132,9 @@ function Card({ target, bucket, buckets, facts, canChange, onChange, children }:
       </header>
       {isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
       <dl>
-        {Object.entries({ ...factsOf(target, buckets), ...facts }).map(([name, text]) => (
-          <div key={name}>
-            <dt class="hint">{name}</dt>
-            <dd>{text}</dd>
-          </div>
-        ))}
+        {shown.map(([name, value]) => <Figure key={name} {...{ name, value }} />)}
       </dl>
+      {drillNote && <p class="hint">Last restore drill: {drillNote}</p>}
       {children}
     </article>
   );

@@ -4,7 +4,7 @@ import { bucketPolicySource } from "../../api/documents.ts";
 import { readPublicAccess } from "../../api/in_force.ts";
 import { BLOCK_FORM } from "../../forms/bucket_forms.ts";
 import { findPlaceholderFault, PLACEHOLDERS } from "../../forms/placeholders.ts";
-import { accessForm, formatPolicy, POLICY_FORM } from "../../forms/policy_forms.ts";
+import { accessForm, POLICY_FORM, templateOf } from "../../forms/policy_forms.ts";
 import { textIn } from "../../forms/xml_tree.ts";
 import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
@@ -111,13 +111,9 @@ function PolicyDialog({ bucket, onSaved }: EditorProps) {
 
 /** Returns a starting template that lets one user read and write objects. */
 function example(bucket: string): string {
-  return formatPolicy(JSON.stringify({
-    Version: "2012-10-17",
-    Statement: [{
-      Effect: "Allow",
-      Principal: { AWS: `arn:aws:iam:::user/${PLACEHOLDERS.user}` },
-      Action: ["s3:GetObject", "s3:PutObject"],
-      Resource: `arn:aws:s3:::${bucket}/*`,
-    }],
-  }));
+  return templateOf({
+    Principal: { AWS: `arn:aws:iam:::user/${PLACEHOLDERS.user}` },
+    Action: ["s3:GetObject", "s3:PutObject"],
+    Resource: `arn:aws:s3:::${bucket}/*`,
+  });
 }

@@ -4,7 +4,7 @@ import { LIFECYCLE_FORM } from "../../forms/rule_forms.ts";
 import { findAll, formatTree, has, node, textIn, type Tree } from "../../forms/xml_tree.ts";
 import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
-import { counted } from "../../parts/format.ts";
+import { capitalize, counted } from "../../parts/format.ts";
 import { describeWith, ruleSetting } from "./rule_setting.tsx";
 
 const DAY_FIELDS = {
@@ -97,5 +97,5 @@ function describe(rule: Tree): string {
     ...findAll(terms, "ObjectSizeLessThan").map(({ text }) => `under ${text} bytes`),
     status === "Disabled" && "turned off",
   );
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return capitalize(text);
 }

@@ -101,29 +101,24 @@ function resultOf({ bytes, found, account }: PassStatus): string {
 }
 
 export function Jobs({ jobs }: { readonly jobs: readonly JobStatus[] }) {
+  const rows = jobs.map(({ name, lastRun, backlog, lastError }) => ({
+    Job: (
+      <>
+        <span class="job">{name}</span> <small>{PURPOSES[name]}</small>
+        {lastError !== null && (
+          <p class="fault">
+            Last error <RelativeTime time={lastError.time} />: {lastError.message}
+          </p>
+        )}
+      </>
+    ),
+    "Last run": lastRun === null ? "not yet" : <RelativeTime time={lastRun} />,
+    Backlog: lastRun === null && backlog === 0 ? "unknown" : formatCount(backlog),
+  }));
   return (
     <section class="jobs">
       <h2>Background jobs</h2>
-      <Table columns={{ Job: "", "Last run": "number", Backlog: "number" }}>
-        {jobs.map(({ name, lastRun, backlog, lastError }) => (
-          <tr key={name}>
-            <td>
-              <span class="job">{name}</span> <small>{PURPOSES[name]}</small>
-              {lastError !== null && (
-                <p class="fault">
-                  Last error <RelativeTime time={lastError.time} />: {lastError.message}
-                </p>
-              )}
-            </td>
-            <td class="number">
-              {lastRun === null ? "not yet" : <RelativeTime time={lastRun} />}
-            </td>
-            <td class="number">
-              {lastRun === null && backlog === 0 ? "unknown" : formatCount(backlog)}
-            </td>
-          </tr>
-        ))}
-      </Table>
+      <Table columns={{ Job: "", "Last run": "number", Backlog: "number" }} rows={rows} />
     </section>
   );
 }

@@ -5,7 +5,7 @@
 import type { NodeStatus } from "../../../../api/admin/status.ts";
 import type { DiskStatus } from "../../../../base/disk/disk_status.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
-import { Table } from "../../parts/table.tsx";
+import { type Cells, Table } from "../../parts/table.tsx";
 import { formatAge } from "./time.tsx";
 
 const MEANINGS = {
@@ -23,6 +23,15 @@ const DISK_STATES = {
   draining: "Draining",
   drained: "Drained",
 } as const;
+
+const COLUMNS = {
+  Address: "",
+  State: "",
+  "Missing copies": "number",
+  Used: "number",
+  Free: "number",
+};
+const DISK_COLUMNS = { Disk: "", State: "", Stored: "number", Free: "number" };
 
 type State = keyof typeof MEANINGS;
 
@@ -44,17 +53,7 @@ export function Nodes({ nodes, ownId }: NodesProps) {
         <h2>Nodes</h2>
         <span class="hint">{online} of {nodes.length} online</span>
       </header>
-      <Table
-        columns={{
-          Address: "",
-          State: "",
-          "Missing copies": "number",
-          Used: "number",
-          Free: "number",
-        }}
-      >
-        {sorted.map((node) => <Row key={node.id} node={node} isOwn={node.id === ownId} />)}
-      </Table>
+      <Table columns={COLUMNS} rows={sorted.map((node) => cellsOf(node, node.id === ownId))} />
       <ul class="hint">
         {[...new Set(states)].map((state) => (
           <li key={state}>
@@ -70,24 +69,26 @@ export function Nodes({ nodes, ownId }: NodesProps) {
   );
 }
 
-function Row({ node, isOwn }: { readonly node: NodeStatus; readonly isOwn: boolean }) {
+function cellsOf(node: NodeStatus, isOwn: boolean): Cells {
   const { id, address, zone, silentSeconds, missingCopies, usedBytes, freeBytes } = node;
   const state = stateOf(node);
   const notes = [isOwn && "this node", zone && `zone ${zone}`].filter(Boolean).join(", ");
-  return (
-    <tr>
-      <td title={id}>
+  return {
+    Address: (
+      <span title={id}>
         {address} <small>{notes}</small>
-      </td>
-      <td>
+      </span>
+    ),
+    State: (
+      <>
         <span class={`node-state ${state.toLowerCase()}`}>{state}</span>{" "}
         {state === "Unreachable" && <small>last seen {formatAge(silentSeconds)}</small>}
-      </td>
-      <td class="number">{missingCopies === null ? "unknown" : formatCount(missingCopies)}</td>
-      <td class="number">{usedBytes === undefined ? "unknown" : formatBytes(usedBytes)}</td>
-      <td class="number">{freeBytes === null ? "unknown" : formatBytes(freeBytes)}</td>
-    </tr>
-  );
+      </>
+    ),
+    "Missing copies": missingCopies === null ? "unknown" : formatCount(missingCopies),
+    Used: usedBytes === undefined ? "unknown" : formatBytes(usedBytes),
+    Free: freeBytes === null ? "unknown" : formatBytes(freeBytes),
+  };
 }
 
 /** Groups the stages of the membership protocol into the states that matter to an operator. */
@@ -101,31 +102,24 @@ function stateOf({ state, isReachable, rejection }: NodeStatus): State {
 
 /** Lists the disks of those nodes that have `--block-dirs`. */
 function Disks({ nodes }: { readonly nodes: readonly NodeStatus[] }) {
-  const rows = nodes.flatMap(({ id, address, disks = [] }) =>
-    disks.map((disk) => <DiskRow key={`${id} ${disk.path}`} address={address} disk={disk} />)
+  const rows = nodes.flatMap(({ address, disks = [] }) =>
+    disks.map((it) => diskCellsOf(address, it))
   );
-  if (rows.length === 0) return null;
-  return (
-    <Table class="disks" columns={{ Disk: "", State: "", Stored: "number", Free: "number" }}>
-      {rows}
-    </Table>
-  );
+  return rows.length === 0 ? null : <Table class="disks" columns={DISK_COLUMNS} rows={rows} />;
 }
 
-function DiskRow({ address, disk }: { readonly address: string; readonly disk: DiskStatus }) {
+function diskCellsOf(address: string, disk: DiskStatus): Cells {
   const { path, state, outage, bytes, freeBytes } = disk;
   const format = (bytes: number | undefined) =>
     bytes !== undefined ? formatBytes(bytes) : state === "drained" ? "" : "unknown";
-  return (
-    <tr>
-      <td>
+  return {
+    Disk: (
+      <>
         {path} <small>{address}</small>
-      </td>
-      <td title={outage}>
-        <span class={`node-state ${state}`}>{DISK_STATES[state]}</span>
-      </td>
-      <td class="number">{format(bytes)}</td>
-      <td class="number">{format(freeBytes)}</td>
-    </tr>
-  );
+      </>
+    ),
+    State: <span class={`node-state ${state}`} title={outage}>{DISK_STATES[state]}</span>,
+    Stored: format(bytes),
+    Free: format(freeBytes),
+  };
 }

@@ -1,4 +1,4 @@
-/** Shows one problem: its title, what is safe, and each action with its command and its button. */
+/** Shows problems: the title of each, what is safe, and each action with its command and its button. */
 
 import type { AcceptButton, Action, ProblemDetail, UndoButton } from "../../../../base/problem.ts";
 import { client } from "../../api/client.ts";
@@ -11,15 +11,30 @@ import { DialogButton } from "../../parts/dialog.tsx";
 import { counted } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { RestoreDialog } from "../objects/history_dialogs.tsx";
-import { localize } from "./shown_problems.ts";
+import { localize, summarize } from "./shown_problems.ts";
 
-interface CardProps {
-  readonly problem: ProblemDetail;
+interface ProblemsProps {
+  readonly problems: readonly ProblemDetail[];
   /** Called after a button has changed something. */
-  readonly onChange?: () => void;
+  readonly onChange: () => void;
 }
 
-export function ProblemCard({ problem, onChange = () => {} }: CardProps) {
+/** Shows a card for each problem that needs attention, and a line for each that is expected. */
+export function Problems({ problems, onChange }: ProblemsProps) {
+  const keyOf = ({ kind, subject }: ProblemDetail) => `${kind} ${subject}`;
+  const cards = problems.filter(({ isExpected }) => !isExpected)
+    .map((problem) => <ProblemCard key={keyOf(problem)} {...{ problem, onChange }} />);
+  return (
+    <>
+      {cards.length > 0 && <ul class="problems" aria-label="Problems">{cards}</ul>}
+      {problems.filter(({ isExpected }) => isExpected).map((problem) => (
+        <p key={keyOf(problem)} class="hint">In progress: {summarize(problem)}</p>
+      ))}
+    </>
+  );
+}
+
+function ProblemCard({ problem, onChange }: { problem: ProblemDetail; onChange: () => void }) {
   const { title, message, safety, actions, page } = problem;
   return (
     <li class="problem-card">

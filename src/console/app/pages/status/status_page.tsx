@@ -1,17 +1,15 @@
 /** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
 import type { BucketDisk, HistoryPoint, Status } from "../../../../api/admin/status.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { Figure } from "../../parts/figure.tsx";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
-import { Pending, Refused } from "../../parts/states.tsx";
+import { OutOfDate, Pending, Refused } from "../../parts/states.tsx";
 import { isRefusal, useReport } from "../../parts/use_polling.ts";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { Nodes } from "./nodes.tsx";
-import { ProblemCard } from "./problem_card.tsx";
-import { summarize } from "./shown_problems.ts";
+import { Problems } from "./problem_card.tsx";
 import { formatAge, RelativeTime } from "./time.tsx";
 
 const EVERY_MS = 5_000;
@@ -20,7 +18,7 @@ export function StatusPage() {
   const { value: status, error, reload } = useReport<Status>("status", EVERY_MS);
   if (isRefusal(error)) return <Refused />;
   if (status === undefined) return <Pending error={error} onRetry={reload} />;
-  const { nodes, nodeId, version, indexing, scrub, jobs } = status;
+  const { nodes, nodeId, version, indexing, scrub, jobs, problemDetails: problems } = status;
   return (
     <>
       <header class="page-head">
@@ -29,9 +27,14 @@ export function StatusPage() {
       </header>
       <div class="status-page">
         {nodes !== undefined && <Nodes nodes={nodes} ownId={nodeId} />}
+        {error === undefined && problems.every(({ isExpected }) => isExpected) && (
+          <p class="health good">
+            <Icon name="check" />Nothing needs attention
+          </p>
+        )}
         {error === undefined
-          ? <Problems status={status} onChange={reload} />
-          : <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>}
+          ? <Problems problems={problems} onChange={reload} />
+          : <OutOfDate error={error} />}
         {indexing !== undefined && (
           <p class="hint">
             Indexing existing files: {counted(indexing.filesAdded, "file")} added,{" "}
@@ -46,33 +49,6 @@ export function StatusPage() {
         {scrub !== undefined && <Scrub scrub={scrub} onStart={reload} />}
         {jobs !== undefined && <Jobs jobs={jobs} />}
       </div>
-    </>
-  );
-}
-
-function Problems({ status, onChange }: { status: Status; onChange: () => void }) {
-  const all = status.problemDetails;
-  const problems = all.filter(({ isExpected }) => !isExpected);
-  return (
-    <>
-      {problems.length === 0
-        ? (
-          <p class="health good">
-            <Icon name="check" />Nothing needs attention
-          </p>
-        )
-        : (
-          <ul class="problems" aria-label="Problems">
-            {problems.map((problem) => (
-              <ProblemCard key={`${problem.kind} ${problem.subject}`} {...{ problem, onChange }} />
-            ))}
-          </ul>
-        )}
-      {all.filter(({ isExpected }) => isExpected).map((problem) => (
-        <p key={`${problem.kind} ${problem.subject}`} class="hint">
-          In progress: {summarize(problem)}
-        </p>
-      ))}
     </>
   );
 }

@@ -11,9 +11,9 @@ import {
   readInlinePolicies,
   setAttached,
 } from "../../api/policies.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { FOLDERS_FORM } from "../../forms/policy_forms.ts";
 import { Button } from "../../parts/button.tsx";
+import { Fault } from "../../parts/states.tsx";
 import { useEditor } from "../../parts/use_editor.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { Checklist } from "./checklist.tsx";
@@ -101,7 +101,7 @@ function Policies({ holder }: { readonly holder: Holder }) {
 function InlinePolicies({ holder }: { readonly holder: Holder }) {
   const [isAdding, setAdding] = useState(false);
   const { value: stored, error, reload } = useLoad(() => readInlinePolicies(holder), []);
-  if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
+  if (error !== undefined) return <Fault error={error} />;
   if (stored === undefined) return <section aria-busy />;
   const names = stored.filter(({ name, document }) =>
     holder.kind !== "User" || name !== MEMBER_POLICY || findMemberFolders(document) === undefined

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../../api/access/member_users.ts";
 import { PLACEHOLDERS } from "../../forms/placeholders.ts";
-import { formatPolicy, POLICY_FORM } from "../../forms/policy_forms.ts";
+import { formatPolicy, POLICY_FORM, templateOf } from "../../forms/policy_forms.ts";
 import { ConfirmButton } from "../../parts/dialog.tsx";
 import { Current, describePolicy } from "../../parts/editor_dialog.tsx";
 import { Field } from "../../parts/field.tsx";
@@ -84,9 +84,4 @@ export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorP
 /** Names the misspelled actions. They prevent saving only where they would restrict access. */
 export function findActionFault(document: string): string | undefined {
   return describeUnknownActions(document).join("\n") || undefined;
-}
-
-function templateOf(...statements: readonly object[]): string {
-  const Statement = statements.map((statement) => ({ Effect: "Allow", ...statement }));
-  return JSON.stringify({ Version: "2012-10-17", Statement }, null, 2);
 }
