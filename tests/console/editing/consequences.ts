@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { readdirSync } from "node:fs";
+import { ROOT } from "../../support/clients/console_browsers.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { until } from "../../support/until.ts";
 import { STALE } from "./administrator.ts";
@@ -43,6 +44,27 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     await user.has("/spare", "<Key>a</Key>", "<Key>b</Key>");
     await press("Delete");
     await sees("Deleted spare");
+  });
+
+  await step("a user whose deletion is refused keeps their access keys", async () => {
+    const Statement = [
+      { Effect: "Allow", Action: "iam:*", Resource: "*" },
+      { Effect: "Deny", Action: "iam:DeleteUser", Resource: "*" },
+    ];
+    const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+    for (const UserName of ["hal", "ida"]) await user.iam.do("CreateUser", { UserName });
+    await user.iam.do("PutUserPolicy", { UserName: "hal", PolicyName: "keys", PolicyDocument });
+    await user.iam.do("CreateAccessKey", { UserName: "ida", AccessKeyId: "ida-key" });
+    const key = await user.iam.do("CreateAccessKey", { UserName: "hal", AccessKeyId: "hal-key" });
+    await user.signIn("hal", /<SecretAccessKey>(.*?)</.exec(key)[1]);
+    try {
+      await user.open("users", "ida");
+      await press("ida", "Delete user", "Delete");
+      await sees("Access denied");
+      assertMatch(await user.iam.do("ListAccessKeys", { UserName: "ida" }), /ida-key/);
+    } finally {
+      await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+    }
   });
 
   await step("an existing bucket or folder does not become a cache", async () => {

@@ -195,6 +195,26 @@ export async function testStalePages(step, user): Promise<void> {
     await sees("Erased from the listed copies");
   });
 
+  await step("a stale dialog does not delete the content that has replaced a version", async () => {
+    const setVersioning = (status) =>
+      server.must(
+        "PUT",
+        "/pasts?versioning",
+        `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
+      );
+    await setVersioning("Enabled");
+    await server.must("PUT", "/pasts/a.txt", "oldest");
+    await setVersioning("Suspended");
+    await server.must("PUT", "/pasts/a.txt", "shown");
+    await user.open("objects/pasts/?key=a.txt", "Versions");
+    await press("Permanently delete this version");
+    await page.waitForSelector("dialog [type=submit]:enabled");
+    await server.must("PUT", "/pasts/a.txt", "newer");
+    await press("Delete");
+    await sees(STALE);
+    assertEquals(await user.read("/pasts/a.txt"), "newer");
+  });
+
   await step("an editor's input outlasts a session that expires", async () => {
     const Password = "a password for mia";
     await iam.do("SetPassword", { UserName: "mia", Password });

@@ -1,7 +1,7 @@
 /** Manages IAM users, groups and access keys. */
 
 import { ALL_KEYS } from "../../../api/access/member_users.ts";
-import { call, list } from "./iam_call.ts";
+import { call, deleteWithParts, list } from "./iam_call.ts";
 import { type Holder, removePolicies } from "./policies.ts";
 import { childOf, textOf } from "./xml.ts";
 
@@ -47,17 +47,19 @@ export async function createEntity({ kind, name }: Holder): Promise<void> {
 
 /** Deletes a user. IAM requires removing its access keys, policies and group memberships first. */
 export async function deleteUser(name: string): Promise<void> {
-  for (const { id } of await listKeys(name)) await deleteKey(name, id);
-  await removePolicies({ kind: "User", name });
-  for (const group of await listGroupsOf(name)) await setMember(group, name, false);
-  await call("DeleteUser", { UserName: name });
+  await deleteWithParts("DeleteUser", { UserName: name }, async () => {
+    for (const { id } of await listKeys(name)) await deleteKey(name, id);
+    await removePolicies({ kind: "User", name });
+    for (const group of await listGroupsOf(name)) await setMember(group, name, false);
+  });
 }
 
 /** Deletes a group. IAM requires removing its members and policies first. */
 export async function deleteGroup(name: string): Promise<void> {
-  for (const user of await listMembers(name)) await setMember(name, user, false);
-  await removePolicies({ kind: "Group", name });
-  await call("DeleteGroup", { GroupName: name });
+  await deleteWithParts("DeleteGroup", { GroupName: name }, async () => {
+    for (const user of await listMembers(name)) await setMember(name, user, false);
+    await removePolicies({ kind: "Group", name });
+  });
 }
 
 export async function listGroupsOf(user: string): Promise<readonly string[]> {

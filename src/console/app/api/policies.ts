@@ -1,7 +1,7 @@
 /** Manages IAM's managed and inline policies. */
 
 import type { Source } from "../parts/use_editor.ts";
-import { call, list, type Parameters } from "./iam_call.ts";
+import { call, deleteWithParts, list, type Parameters } from "./iam_call.ts";
 import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
 
@@ -97,13 +97,14 @@ export async function deletePolicy(arn: string): Promise<void> {
       `This policy is the permissions boundary of ${bounded.name}. Remove that boundary first.`,
     );
   }
-  for (const VersionId of await listUnusedVersions(arn)) {
-    await call("DeletePolicyVersion", { PolicyArn: arn, VersionId });
-  }
-  for (const holder of await listHolders(arn)) {
-    await setAttached(holder, arn, false);
-  }
-  await call("DeletePolicy", { PolicyArn: arn });
+  await deleteWithParts("DeletePolicy", { PolicyArn: arn }, async () => {
+    for (const VersionId of await listUnusedVersions(arn)) {
+      await call("DeletePolicyVersion", { PolicyArn: arn, VersionId });
+    }
+    for (const holder of await listHolders(arn)) {
+      await setAttached(holder, arn, false);
+    }
+  });
 }
 
 /** Returns the entities that use a policy in the given way. */

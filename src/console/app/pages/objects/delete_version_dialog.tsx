@@ -5,8 +5,8 @@ import { readDetails } from "../../api/object_details.ts";
 import { deleteAll, type Version } from "../../api/objects.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
-import { formatDateTime } from "../../parts/format.ts";
-import { useLoad } from "../../parts/use_load.ts";
+import { formatDateTime, formatMinute } from "../../parts/format.ts";
+import { useShown } from "../../parts/use_shown.ts";
 import type { ObjectProps } from "./selection.ts";
 
 interface DeleteVersionProps extends ObjectProps {
@@ -18,20 +18,29 @@ interface DeleteVersionProps extends ObjectProps {
 export function DeleteVersionDialog({ bucket, may, version, name, onChange }: DeleteVersionProps) {
   const [bypasses, setBypasses] = useState(false);
   // If the lock cannot be read, nothing is bypassed, and the server explains its refusal.
-  const { value: until } = useLoad(
-    async () => version.isDeleted ? undefined : (await readDetails(bucket, version)).governedUntil,
-    [],
+  const { state: details, confirm } = useShown(() =>
+    readDetails(bucket, version).catch(() => null)
   );
+  const until = details?.governedUntil;
+  // Without versioning, each write replaces the version "null", so that ID can name newer content.
+  const isReplaceable = version.versionId === "null";
+  const submit = async () => {
+    if (isReplaceable) await confirm();
+    await deleteAll(bucket, [version], bypasses).then(onChange);
+  };
   const isGoverned = until !== undefined && until > new Date();
   return (
     <Dialog
       title="Delete this version permanently?"
       action="Delete"
       isDanger
-      isDisabled={isGoverned && !bypasses}
-      onSubmit={() => deleteAll(bucket, [version], bypasses).then(onChange)}
+      isDisabled={(isGoverned && !bypasses) || (isReplaceable && details === undefined)}
+      onSubmit={submit}
     >
-      <p>{name}. This cannot be undone.</p>
+      <p>
+        {isReplaceable && details ? `Written ${formatMinute(details.modified)}` : name}. This cannot
+        be undone.
+      </p>
       {isGoverned && (
         <p class="warning">
           Governance retention protects this version until {formatDateTime(until)}.
