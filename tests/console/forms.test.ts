@@ -173,6 +173,16 @@ function leavesOf(document) {
   ];
 }
 
+Deno.test("a rule that has changed is not mistaken for another with the same ID", () => {
+  const ruleOf = (origin) =>
+    `<CORSRule><ID>x</ID><AllowedOrigin>${origin}</AllowedOrigin></CORSRule>`;
+  const root = parseTree(
+    `<CORSConfiguration>${ruleOf("other")}${ruleOf("new")}</CORSConfiguration>`,
+  );
+  const form = formForRule(FORMS.CORS_FORM, parseTree(ruleOf("old")));
+  assertEquals(applyInput(form, root, { methods: "PUT" }).children.slice(0, 2), root.children);
+});
+
 Deno.test("CORS warns of exactly the origins that no browser sends", () => {
   const sent = ["*", "null", "https://a.example", "http://localhost:*", "https://*.example"]
     .concat("*.example.com", "http://[::1]:8080", "capacitor://localhost", "http*://a.example");

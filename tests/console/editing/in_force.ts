@@ -72,6 +72,12 @@ export async function testInForce(step, user): Promise<void> {
     await sees("The public access block overrides the bucket's ACL");
     assertMatch(await page.$eval(".public-access", (it) => it.innerText), /^Private/);
     assertEquals(await anonymous("PUT", "/drop/b"), 403);
+    await press("ChangeBlock", "Refuse a new public policy", "Save");
+    await seesDialogs(0);
+    await press("ChangePublic access");
+    await fill("Who can read", "read");
+    await press("Save");
+    await sees("The bucket's BlockPublicPolicy setting refuses public policies.");
   });
 
   await step(

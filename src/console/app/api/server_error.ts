@@ -51,8 +51,8 @@ export function errorOf(text: string, status: number): ServerError {
     const root = document.getElementsByTagName("Error")[0] ?? document;
     const code = textOf(root, "Code");
     const sent = textOf(root, "Message");
-    // The server's refusals that concern passwords already say what to do.
-    const message = /\bpasswords?\b/.test(sent) ? sent : ADVICE[code] ?? sent;
+    // Other credentials do not help against a refusal that concerns a password or the block.
+    const message = /\bpasswords?\b|\bBlockPublic/.test(sent) ? sent : ADVICE[code] ?? sent;
     return new ServerError(code, message || fallback);
   } catch {
     return new ServerError(String(status), fallback);

@@ -75,7 +75,8 @@ export function withoutRule(root: Tree, rule: Tree): Tree {
 export function findRule({ children }: Tree, rule: Tree): number {
   const same = children.findIndex((other) => isSame(other, rule));
   if (same >= 0 || idOf(rule) === "") return same;
-  return children.findIndex((other) => idOf(other) === idOf(rule));
+  const [named, other] = children.filter((it) => idOf(it) === idOf(rule));
+  return named === undefined || other !== undefined ? -1 : children.indexOf(named);
 }
 
 export function idOf(rule: Tree): string {
