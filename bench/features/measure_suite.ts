@@ -10,8 +10,6 @@ import { runTasks, Session } from "./session.ts";
 
 /** The share of the tasks that runs before the measurement, so that V8 has compiled their code. */
 const WARM_UP_SHARE = 1 / 5;
-/** The length of a rest. It exceeds the idle second after which zs3 syncs its new files. */
-const REST_MS = 1200;
 
 export async function measureSuite(run: Run, { deployment, operations }: Suite): Promise<void> {
   await using stack = new AsyncDisposableStack();
@@ -28,7 +26,7 @@ export async function measureSuite(run: Run, { deployment, operations }: Suite):
 
 async function measureOperation(
   run: Run,
-  { name, count: nominal, connections, isRead, restMs = REST_MS, prepare }: Operation,
+  { name, count: nominal, connections, isRead, restMs, prepare }: Operation,
   subjects: readonly Subject[],
   bucket: string,
 ): Promise<void> {
