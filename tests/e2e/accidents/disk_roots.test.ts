@@ -3,6 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { assertEquals, assertMatch } from "@std/assert";
+import { until } from "../../support/until.ts";
 import { change, testHome } from "./mirrored_home.ts";
 
 testHome("an older disk with an old rsync copy is refused", "a served disk", async (home) => {
@@ -30,6 +31,9 @@ testHome("an older disk with an old rsync copy is refused", "a served disk", asy
 testHome("rsync --delete may replace every file", "a served disk", async (home) => {
   await change(home, "for n in 1 2 3; do echo first >$n; done");
   await home.stop();
+  // Change times have whole seconds, so an earlier deployment would pass for the original files.
+  const stoppedMs = Date.now();
+  await until(() => Date.now() > stoppedMs + 1_100, "a later change time");
   await home.shell(`mkdir site; for n in 1 2 3; do echo second >site/$n; done
     rsync -a --delete site/ "$PHOTOS"`);
   await home.start();
