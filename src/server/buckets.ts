@@ -3,6 +3,7 @@
 import { followsMinioInNewBuckets } from "../api/s3/acl/minio_access.ts";
 import type { Config } from "./config/config.ts";
 import { ignoreCodes, S3Error } from "../base/errors.ts";
+import { isDiskFull } from "../base/disk/files.ts";
 import { type Log, silentLog } from "../base/log.ts";
 import { MINIO_ACCESS } from "../store/minio_origin.ts";
 import type { BucketInfo, ObjectStore } from "../store/object_store.ts";
@@ -38,18 +39,23 @@ export async function createBuckets(
       continue;
     }
     const open = publicPolicy(name);
-    const { policy } = await store.findBucket(name) ?? {};
+    const { policy, acl, settings } = await store.findBucket(name) ?? {};
     if (isPublic && policy !== undefined && policy !== open) {
       log.notice(
         `--buckets: ${name} keeps its own policy, which decides what is public. ` +
           "To apply :public instead, delete that policy and restart",
       );
     }
-    await store.updateBucket(name, {
-      acl: "private",
+    const changes = {
+      ...(acl !== "private" && { acl: "private" as const }),
       ...(isPublic && policy === undefined && { policy: open }),
       ...(!isPublic && policy === open && { policy: null }),
-      ...(quota && { settings: { quota: JSON.stringify(quota) } }),
+      ...(quota && settings?.quota !== JSON.stringify(quota) &&
+        { settings: { quota: JSON.stringify(quota) } }),
+    };
+    await store.updateBucket(name, { acl: "private", ...changes }).catch((error) => {
+      // A full disk prevents the start only if the settings would be ignored.
+      if (!isDiskFull(error) || Object.keys(changes).length > 0) throw error;
     });
   }
 }

@@ -136,6 +136,11 @@ export class FileIndex implements KeyIndex<FileBlob> {
     };
   }
 
+  /** Whether a full disk keeps other threads and processes from opening the catalog. */
+  get isExclusive(): boolean {
+    return this.#context.catalog.file.exclusive !== undefined;
+  }
+
   /** Waits for background work, flushes the journal, and closes the catalog. */
   async [Symbol.asyncDispose](): Promise<void> {
     using disks = this.#context.tree.disks;

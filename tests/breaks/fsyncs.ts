@@ -55,6 +55,24 @@ export const FSYNCS: readonly Break[] = [
     caughtBy: ["faults/durability/file_store.test.ts", "a new catalog and each commit are durable"],
   },
   {
+    name: "the log that follows an exclusive connection has no durable name",
+    file: "base/disk/group_commit.ts",
+    change: ["await this.#options.files.sync(dirname(this.#options.path));", ";"],
+    caughtBy: [
+      "faults/full_boot.test.ts",
+      "an exclusive connection hides failed changes, and is replaced durably",
+    ],
+  },
+  {
+    name: "the ballast replaces a log before it is synced",
+    file: "base/disk/ballast.ts",
+    change: ["file.syncSync();", ""],
+    caughtBy: [
+      "base/disk/ballast.test.ts",
+      "the ballast replaces a log only when it durably holds the log's bytes",
+    ],
+  },
+  {
     name: "a checkpoint stays in the cache of a drive on macOS",
     file: "base/disk/group_commit.ts",
     change: ["PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON", ""],

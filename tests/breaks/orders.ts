@@ -84,7 +84,7 @@ export const ORDERS: readonly Break[] = [
   {
     name: "new commits follow log frames that may not be durable",
     file: "base/disk/group_commit.ts",
-    change: ['if (isStrict) database.exec("PRAGMA wal_checkpoint(RESTART)");', ""],
+    change: ["if (isStrict) checkpoint(database);", ""],
     caughtBy: [
       "faults/failed_syncs.test.ts",
       "a start does not rely on the log frames that the previous process wrote",

@@ -75,6 +75,9 @@ async function fillAndFree(kind: DiskKind, durability: Durability): Promise<void
     await withNoRoomAtAll(disk.path, async () => {
       for (const size of SIZES) assertEquals(await stored.put(client, "none", size), false);
       await stored.assertAllThere(client);
+      for (const key of stored.keys.filter((key) => key.startsWith("1000/")).slice(0, 20)) {
+        await stored.delete(client, key);
+      }
     });
     assertQuietLog(program.stderr);
     program.signal("SIGKILL");

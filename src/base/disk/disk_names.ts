@@ -5,8 +5,9 @@
  * the operating system.
  */
 
+import { basename, dirname } from "node:path";
 import { succeeds } from "./file_access.ts";
-import type { Files } from "./files.ts";
+import { type Files, isDiskFull } from "./files.ts";
 import { DiskStalled } from "./disk_channel.ts";
 
 /**
@@ -59,24 +60,36 @@ export function probeDiskNames(files: Files, folder: string): DiskNames {
   try {
     files.makeDirectory(folder);
     try {
-      return probeIn(files, folder);
+      return probeIn(files, folder, "");
     } finally {
       for (const { name } of files.readDirectorySync(folder)) files.remove(`${folder}/${name}`);
       files.removeDirectory(folder);
     }
   } catch (error) {
     if (error instanceof DiskStalled) throw error;
+    return isDiskFull(error) ? probeBeside(files, folder) : "folding";
+  }
+}
+
+/** Probes without a directory, which needs a free block. Empty files need none. */
+function probeBeside(files: Files, folder: string): DiskNames {
+  try {
+    const found = probeIn(files, dirname(folder), basename(folder));
+    for (const name of [ODD, LETTER]) files.remove(folder + name);
+    return found;
+  } catch (error) {
+    if (error instanceof DiskStalled) throw error;
     return "folding";
   }
 }
 
-function probeIn(files: Files, folder: string): DiskNames {
-  const takesOdd = succeeds(() => files.create(`${folder}/${ODD}`).close());
-  const takesLetter = succeeds(() => files.create(`${folder}/${LETTER}`).close());
+function probeIn(files: Files, folder: string, prefix: string): DiskNames {
+  const takesOdd = succeeds(() => files.create(`${folder}/${prefix}${ODD}`).close());
+  const takesLetter = succeeds(() => files.create(`${folder}/${prefix}${LETTER}`).close());
   const names = new Set(files.readDirectorySync(folder).map((entry) => entry.name));
-  if (!takesLetter || !names.has(LETTER)) return "rewriting";
-  const isFolding = SIMILAR.some((name) => files.stat(`${folder}/${name}`) !== undefined);
-  return takesOdd && names.has(ODD) && !isFolding ? "exact" : "folding";
+  if (!takesLetter || !names.has(prefix + LETTER)) return "rewriting";
+  const isFolding = SIMILAR.some((name) => files.stat(`${folder}/${prefix}${name}`) !== undefined);
+  return takesOdd && names.has(prefix + ODD) && !isFolding ? "exact" : "folding";
 }
 
 // deno-lint-ignore no-control-regex -- the pattern must match control characters

@@ -6,12 +6,18 @@
  * promise resolves after an fdatasync of the write-ahead log that started after that commit.
  * Changes are thus serialized without locks, and a whole group shares one fsync. The measurements
  * are in src/standalone/README.md.
+ *
+ * SQLite needs disk space for the memory that its connections share. Without that space, the
+ * database is opened exclusively until there is room. Readers then use the same connection, so each
+ * change is committed by itself, and only the fsync is shared.
  */
 
+import { dirname } from "node:path";
 import { nextTurn } from "../async/concurrency.ts";
-import { S3Error } from "../errors.ts";
+import { messageOf, S3Error, unlessThrown } from "../errors.ts";
 import { Histogram } from "../metrics/histogram.ts";
 import { systemReason } from "../start_error.ts";
+import { dropBallast, isExhausted, reclaimLog, spendBallastOnLog } from "./ballast.ts";
 import {
   type Database,
   migrate,
@@ -26,6 +32,7 @@ import { Statements } from "./statements.ts";
 import { DiskStalled } from "./disk_channel.ts";
 
 const COMMIT_GATHER_MS_MAX = 10; // the longest delay for collecting a group commit
+const REOPEN_INTERVAL_MS = 1_000; // between the looks for room, while the connection is exclusive
 
 export type Durability = "strict" | "relaxed";
 
@@ -50,6 +57,18 @@ export interface GroupCommitOptions {
   readonly beforeCommit?: () => (() => void) | undefined;
   /** Called when the database file disappears from its path, and when it returns. */
   readonly onMoved?: (isGone: boolean) => void;
+  /**
+   * Enables the measures for a disk without any space. It is called when readers must discard their
+   * caches and connect again, to `exclusive` if that is set.
+   */
+  readonly onReconnect?: () => void;
+}
+
+interface Connection {
+  readonly database: Database;
+  /** The write-ahead log, with strict durability. */
+  readonly log: OpenFile | undefined;
+  readonly isExclusive: boolean;
 }
 
 const PAGE_BYTES = 4096;
@@ -74,9 +93,13 @@ export class GroupCommit {
   /** Histograms of the non-empty commits: changes per commit, and seconds until it was durable. */
   readonly commits = { changes: new Histogram(BATCH_BOUNDS), seconds: new Histogram(TIME_BOUNDS) };
   readonly #options: GroupCommitOptions;
-  readonly #database: Database;
+  #connection: Connection;
   readonly #isOpenedFileThere: () => boolean;
-  readonly #log: OpenFile | undefined;
+  #reopenTimer: ReturnType<typeof setInterval> | undefined;
+  /** Whether the log has been recreated since its directory was last synced. */
+  #hasNewLog = false;
+  /** The number of calls of `#makeRoom` since the last commit. */
+  #roomAttempts = 0;
   /** Callbacks to run when the open transaction commits. */
   readonly #onCommit: (() => void)[] = [];
   /** The callers waiting for the open transaction, or undefined if none is open. */
@@ -95,12 +118,27 @@ export class GroupCommit {
   #abandoned = 0;
   #isGone = false;
 
-  private constructor(options: GroupCommitOptions, database: Database, log: OpenFile | undefined) {
-    this.statements = new Statements(database, options.path);
+  private constructor(options: GroupCommitOptions, connection: Connection) {
+    this.statements = new Statements(connection.database, options.path);
     this.#options = options;
-    this.#database = database;
+    this.#connection = connection;
     this.#isOpenedFileThere = watchFile(options.files, options.path);
-    this.#log = log;
+    if (connection.isExclusive) {
+      this.#reopenTimer = setInterval(() => this.#reopenIfRoom(), REOPEN_INTERVAL_MS);
+    }
+  }
+
+  /** The only connection, while no other can be opened. */
+  get exclusive(): Database | undefined {
+    return this.#connection.isExclusive ? this.#database : undefined;
+  }
+
+  get #database(): Database {
+    return this.#connection.database;
+  }
+
+  get #log(): OpenFile | undefined {
+    return this.#connection.log;
   }
 
   /**
@@ -110,13 +148,7 @@ export class GroupCommit {
   static open(options: GroupCommitOptions): GroupCommit {
     // A backup may have replaced the damaged file.
     if (hasDamageMarker(options.path)) updateDamageMarker(options.path);
-    const database = (options.openDatabase ?? openDatabase)(options.path);
-    try {
-      return new GroupCommit(options, database, prepare(database, options));
-    } catch (error) {
-      database.close();
-      throw error;
-    }
+    return new GroupCommit(options, connectAnyhow(options));
   }
 
   /**
@@ -132,7 +164,7 @@ export class GroupCommit {
     let outcome: { readonly value: T } | { readonly error: unknown };
     try {
       this.#begin();
-      outcome = { value: this.#apply(change) };
+      outcome = { value: this.exclusive ? this.#applyAlone(change) : this.#apply(change) };
     } catch (error) {
       outcome = { error: asStorageError(error) };
     }
@@ -203,14 +235,55 @@ export class GroupCommit {
 
   /** Waits for changes in flight and closes the database. */
   async close(): Promise<void> {
+    clearInterval(this.#reopenTimer);
     await this.idle();
+    this.#disconnect();
+  }
+
+  #disconnect(): void {
+    const { path, onReconnect } = this.#options;
+    const close = () => this.#database.close();
     this.#log?.close();
-    this.#database.close();
+    const isShort = this.exclusive || (onReconnect && isExhausted(dirname(path)));
+    if (isShort) reclaimLog(dirname(path), `${path}-wal`, close);
+    else close();
+  }
+
+  /** Replaces an exclusive connection, so that workers and commands can read the database again. */
+  #reopenIfRoom(): void {
+    const options = this.#options;
+    const isBusy = this.#committing !== undefined || this.#fault !== undefined;
+    if (isBusy || isExhausted(dirname(options.path)) || !this.#isOpenedFileThere()) return;
+    unlessThrown(Error, () => this.#disconnect()); // An earlier attempt may have closed it.
+    try {
+      this.#connection = connectAnyhow(options);
+      this.#hasNewLog = true;
+      this.statements.reconnect(this.#database);
+      options.onReconnect?.();
+      if (!this.exclusive) clearInterval(this.#reopenTimer);
+    } catch (error) {
+      this.#writeError = error; // The status reports it, and the next look tries again.
+    }
+  }
+
+  /**
+   * Returns whether a commit that found the disk full is worth repeating. After a checkpoint, the
+   * log is overwritten from its start. If that is not enough, the ballast is given up.
+   */
+  #makeRoom(error: unknown): boolean {
+    const { path, onReconnect } = this.#options;
+    if (onReconnect === undefined || error instanceof S3Error || !isDiskFull(error)) return false;
+    if (!isExhausted(dirname(path)) || ++this.#roomAttempts > 2) return false;
+    unlessThrown(Error, () => {
+      if (this.#roomAttempts === 2) dropBallast(dirname(path));
+      this.#database.exec("PRAGMA wal_checkpoint(PASSIVE)");
+    });
+    return true;
   }
 
   #begin(): void {
     if (this.#waiters !== undefined) return;
-    this.#execute("BEGIN IMMEDIATE");
+    if (!this.exclusive) this.#execute("BEGIN IMMEDIATE");
     this.#waiters = [];
     this.#groups++;
     this.#writesAtBegin = this.statements.writes;
@@ -253,6 +326,27 @@ export class GroupCommit {
     }
   }
 
+  /** Commits one change of the open group, because readers would see an open transaction. */
+  #applyAlone<T>(change: () => T): T {
+    let value: T;
+    const { writes } = this.statements;
+    try {
+      this.requireInPlace();
+      this.#execute("BEGIN IMMEDIATE");
+      this.#groups++;
+      value = change();
+      this.#execute("COMMIT");
+    } catch (error) {
+      this.#rollBack();
+      if (this.statements.writes !== writes) this.#options.onReconnect?.();
+      if (this.#makeRoom(error)) return this.#applyAlone(change);
+      throw error;
+    }
+    if (this.statements.writes !== writes) this.#roomAttempts = 0;
+    for (const then of this.#onCommit.splice(0)) then();
+    return value;
+  }
+
   async #commitGroups(): Promise<void> {
     // Yields one microtask so that requests that became ready together share the first group.
     await Promise.resolve();
@@ -268,6 +362,7 @@ export class GroupCommit {
         this.#assertNoFault();
         if (isChanged) {
           this.#writeError = undefined;
+          this.#roomAttempts = 0;
           await this.#syncLog();
           const endMs = performance.now();
           const tookMs = endMs - startedMs;
@@ -300,6 +395,10 @@ export class GroupCommit {
   }
 
   #commit(): void {
+    if (this.exclusive) {
+      this.#waiters = undefined;
+      return;
+    }
     let afterCommit: (() => void) | undefined;
     try {
       this.requireInPlace();
@@ -318,6 +417,15 @@ export class GroupCommit {
   #abandonGroup(cause: unknown): void {
     const waiters = this.#waiters ?? [];
     this.#waiters = undefined;
+    this.#rollBack();
+    const isRepeated = this.#makeRoom(cause);
+    for (const waiter of waiters) {
+      if (isRepeated) waiter.resolve("repeat");
+      else waiter.reject(asStorageError(cause));
+    }
+  }
+
+  #rollBack(): void {
     this.#onCommit.length = 0;
     this.#abandoned++;
     try {
@@ -325,13 +433,14 @@ export class GroupCommit {
     } catch {
       // SQLite has already rolled back, as it does when the disk is full.
     }
-    for (const waiter of waiters) waiter.reject(asStorageError(cause));
   }
 
   async #syncLog(): Promise<void> {
     if (this.#log === undefined) return;
     try {
       await this.#log.sync();
+      if (this.#hasNewLog) await this.#options.files.sync(dirname(this.#options.path));
+      this.#hasNewLog = false;
     } catch (error) {
       // After a failed fsync the kernel may drop the dirty pages and let the next fsync succeed, so
       // no later commit can be trusted.
@@ -367,6 +476,43 @@ export function watchFile(
   };
 }
 
+/** Connects exclusively if the disk has no room for an ordinary connection. */
+function connectAnyhow(options: GroupCommitOptions): Connection {
+  const folder = dirname(options.path);
+  try {
+    return connect(options, false);
+  } catch (error) {
+    // SQLite reports a shared-memory file that it cannot extend as an I/O error.
+    if (options.onReconnect === undefined || !isNoRoom(error) || !isExhausted(folder)) throw error;
+    spendBallastOnLog(folder, `${options.path}-wal`);
+    return connect(options, true);
+  }
+}
+
+function isNoRoom(error: unknown): boolean {
+  return isDiskFull(error) || /^(?:disk I\/O error|unable to open database)/.test(messageOf(error));
+}
+
+function connect(options: GroupCommitOptions, isExclusive: boolean): Connection {
+  const database = (options.openDatabase ?? openDatabase)(options.path);
+  try {
+    if (isExclusive) database.exec("PRAGMA locking_mode = EXCLUSIVE");
+    return { database, log: prepare(database, options), isExclusive };
+  } catch (error) {
+    database.close();
+    throw error;
+  }
+}
+
+/** Leaves the frames in the log if the database cannot grow. */
+function checkpoint(database: Database): void {
+  try {
+    database.exec("PRAGMA wal_checkpoint(RESTART)");
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+  }
+}
+
 /**
  * Configures and migrates the database. With strict durability, returns the write-ahead log for the
  * caller to sync.
@@ -390,7 +536,7 @@ function prepare(database: Database, options: GroupCommitOptions): OpenFile | un
   database.exec("BEGIN IMMEDIATE; ROLLBACK");
   // If an fsync failed in the previous process, its frames may exist only in the page cache. Later
   // frames would be lost with them in a power cut, so they are moved into the database first.
-  if (isStrict) database.exec("PRAGMA wal_checkpoint(RESTART)");
+  if (isStrict) checkpoint(database);
   migrate(database, options.migrations, options.title, options.upgradeRows);
   const log = isStrict ? options.files.open(`${options.path}-wal`, true) : undefined;
   if (isStrict && log === undefined) {

@@ -4,7 +4,7 @@ import type { Database, SqlValue, Statement } from "./database.ts";
 import { isDamage, setDamageMarker } from "./database_failure.ts";
 
 export class Statements {
-  readonly #database: Database;
+  #database: Database;
   readonly #prepared = new Map<string, Statement>();
   readonly #preparedTuples = new Map<string, Statement>();
   readonly #path: string | undefined;
@@ -21,6 +21,13 @@ export class Statements {
    */
   get writes(): number {
     return this.#writes;
+  }
+
+  /** Runs all later statements on another connection. */
+  reconnect(database: Database): void {
+    this.#database = database;
+    this.#prepared.clear();
+    this.#preparedTuples.clear();
   }
 
   get<T>(sql: string, ...values: SqlValue[]): T | undefined {

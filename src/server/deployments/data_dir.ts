@@ -6,7 +6,7 @@ import {
   databaseIdPath,
   refuseOverlap,
 } from "../../base/disk/data_dir.ts";
-import { isMissing } from "../../base/disk/files.ts";
+import { isDiskFull, isMissing } from "../../base/disk/files.ts";
 import { realPath } from "../../base/disk/system_paths.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
@@ -30,7 +30,10 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
   if (unmounted !== undefined) throw new StartError(unmounted);
   try {
     await makeTopDirectory(dataDir);
-    await Deno.remove(await Deno.makeTempFile({ dir: dataDir, prefix: ".zs3-probe-" }));
+    await Deno.makeTempFile({ dir: dataDir, prefix: ".zs3-probe-" }).then(
+      (probe) => Deno.remove(probe),
+      (error) => isDiskFull(error) || Promise.reject(error), // A full disk can still be read.
+    );
     return await realPath(dataDir);
   } catch (error) {
     if (error instanceof Deno.errors.AlreadyExists || error instanceof Deno.errors.NotADirectory) {

@@ -28,7 +28,8 @@ import { ClusterNode } from "../../cluster/peers/cluster_node.ts";
 import { repairInline } from "../../cluster/peers/maintenance/inline_repair.ts";
 
 import { surveyRecords } from "../../cluster/peers/record_survey.ts";
-import { dropBallast, holdBallast } from "../../cluster/peers/records/ballast.ts";
+import { dropBallast, holdBallast, isExhausted } from "../../base/disk/ballast.ts";
+import { MiB } from "../../base/limits.ts";
 import type { DiskContent } from "../../cluster/peers/records/disk_content.ts";
 import { isStaying, STAGE, type Stage } from "../../cluster/peers/membership/stages.ts";
 import { Beacon } from "../../cluster/transport/beacon.ts";
@@ -73,10 +74,15 @@ export const PEERS: DeploymentKind = {
   backup,
 };
 
+/** The free space below which no ballast is created. */
+const BALLAST_FREE_BYTES_MIN = 32 * MiB;
+
 async function open(config: Config, log: Log): Promise<Deployment> {
   const cluster = requireCluster(config);
   const dataDir = await prepareDataDir(config.dataDir);
   rejectRemoteBootstrap(config, cluster);
+  const indexFolder = `${dataDir}/.index`;
+  if (isExhausted(indexFolder)) dropBallast(indexFolder);
   await rejectOlderMembers(config, dataDir, log);
   keepScryptOffThread();
   await using opened = new AsyncDisposableStack();
@@ -85,7 +91,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   );
 
   const id = await openNodeId(dataDir);
-  await holdBallast(dataDir);
+  await holdBallast(indexFolder, BALLAST_FREE_BYTES_MIN);
   let isStarted = false;
   let declare: (() => Promise<void>) | undefined;
   // Clients wait while the configuration is applied, because only their writes bind a node.
@@ -118,7 +124,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       self,
       content,
       ledgerDatabase,
-      makeRoom: () => dropBallast(dataDir),
+      makeRoom: () => Promise.try(dropBallast, indexFolder),
       origin: {
         directory: await fingerprintDataDir(dataDir),
         path: dataDir,

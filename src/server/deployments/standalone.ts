@@ -2,9 +2,13 @@
 
 import type { BucketDisk } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
+import { Background } from "../../base/async/background.ts";
+import { systemTimers } from "../../base/async/timers.ts";
+import { holdBallast } from "../../base/disk/ballast.ts";
 import { findSpace, findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { diskFiles, type DiskSpace, isDiskFull } from "../../base/disk/files.ts";
 import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { MiB } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { isMemoryTight } from "../../base/memory.ts";
 import { shell } from "../../base/shell.ts";
@@ -68,6 +72,9 @@ export const STANDALONE: DeploymentKind = {
   backup: async (job) => await (await loadMaintenance()).backup(job),
 };
 
+/** The free space below which no ballast is created, and the interval between the attempts. */
+const BALLAST = { freeBytesMin: 8 * MiB, intervalMs: 60_000 };
+
 const loadMaintenance = () => import("./standalone_maintenance.ts");
 
 async function open(config: Config, log: Log, objectClock?: Clock): Promise<Deployment> {
@@ -87,6 +94,12 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
   const { integrity } = index;
   // The status must also work after the working directory has been removed.
   const dataPath = resolveAbsolute(config.dataDir);
+  if (!config.isTesting) {
+    // A disk that refuses the file fails requests too, which the status reports.
+    const hold = () => holdBallast(`${dataPath}/.index`, BALLAST.freeBytesMin).catch(() => {});
+    await hold();
+    opened.use(new Background(systemTimers, () => {})).every("ballast", BALLAST.intervalMs, hold);
+  }
   const shareFiles = () =>
     changes?.share({
       dataDir: dataPath,
@@ -108,7 +121,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     ],
     // A worker may start much later, when more buckets are on extra disks.
     get sharing() {
-      const files = shareFiles();
+      const files = index.isExclusive ? undefined : shareFiles();
       return files && { listeners: listeners.count, files };
     },
     openWriter: () => storeWriter(store, store.blobs),

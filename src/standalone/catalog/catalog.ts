@@ -22,8 +22,11 @@ import { Statements } from "../../base/disk/statements.ts";
 
 export type { Durability } from "../../base/disk/group_commit.ts";
 
-export interface CatalogOptions
-  extends Omit<GroupCommitOptions, "title" | "migrations" | "upgradeRows" | "beforeCommit"> {
+export interface CatalogOptions extends
+  Omit<
+    GroupCommitOptions,
+    "title" | "migrations" | "upgradeRows" | "beforeCommit" | "onReconnect"
+  > {
   /** Receives the keys that each commit changes, so that workers can invalidate their caches. */
   readonly changedKeys?: ChangedKeys;
 }
@@ -93,6 +96,11 @@ class Reader extends CatalogSession {
   /** See `ChangedKeys.revisionOf`. */
   revisionOf(bucket: string, key: string): number {
     return this.#findRevision(objectId(bucket, key));
+  }
+
+  forgetAll(): void {
+    this.hot.clear();
+    this.#buckets.clear();
   }
 
   forgetBucket(name: string): void {
@@ -236,10 +244,22 @@ export function explainFailure(error: unknown, path: string): unknown {
   return explainDatabaseFailure(error, catalogFile(path));
 }
 
+function openReader(options: CatalogOptions): Database {
+  const reader = (options.openDatabase ?? openDatabase)(options.path);
+  try {
+    reader.exec(`PRAGMA query_only = ON; ${pageCachePragma()}`);
+    return reader;
+  } catch (error) {
+    reader.close();
+    throw error;
+  }
+}
+
 function readOnlyWriter(statements: Statements, isInPlace: () => boolean): Writer {
   return {
     statements,
     groupNumber: 0,
+    exclusive: undefined,
     get wasGone() {
       return !isInPlace();
     },
@@ -262,7 +282,9 @@ export class Catalog {
   /** The state of the database file and its commits. */
   readonly file: Omit<Writer, "statements" | "transact" | "onCommit" | "close">;
   readonly #group: Writer;
-  readonly #connection: Database;
+  /** The connection of `read`, which is the writer's own while that is exclusive. */
+  #connection: Database;
+  readonly #statements: Statements;
   readonly #change: Change;
 
   private constructor(
@@ -273,27 +295,31 @@ export class Catalog {
   ) {
     this.file = this.#group = group;
     this.#connection = connection;
-    this.read = new Reader(new Statements(connection, path), findRevision);
+    this.#statements = new Statements(connection, path);
+    this.read = new Reader(this.#statements, findRevision);
     this.#change = new Change(group, this.read);
   }
 
   /** Opens or creates the catalog. Throws if the file is not a catalog or a newer zs3 wrote it. */
   static open({ changedKeys, ...options }: CatalogOptions): Catalog {
-    const group = GroupCommit.open({
+    const group: GroupCommit = GroupCommit.open({
       ...options,
       title: "the catalog",
       migrations: CATALOG_MIGRATIONS,
       upgradeRows: upgradeCatalogRows,
       beforeCommit: () => {
-        reader.exec(RENEW_SNAPSHOT);
+        catalog.#connection.exec(RENEW_SNAPSHOT);
         return changedKeys && catalog.#publishChanges(changedKeys);
+      },
+      onReconnect: (): void => {
+        catalog.read.forgetAll();
+        catalog.#connection = group.exclusive ?? openReader(options);
+        catalog.#statements.reconnect(catalog.#connection);
       },
     });
     using opened = new DisposableStack();
     opened.defer(() => void group.close().catch(() => {}));
-    const reader = (options.openDatabase ?? openDatabase)(options.path);
-    opened.defer(() => reader.close());
-    reader.exec(`PRAGMA query_only = ON; ${pageCachePragma()}`);
+    const reader = group.exclusive ?? openReader(options);
     opened.move();
     // This instance is the only writer, and `Change` invalidates its cache, so it needs no
     // revisions.
@@ -347,7 +373,7 @@ export class Catalog {
   /** Waits for changes in flight and closes the database. */
   async close(): Promise<void> {
     await this.#group.idle();
-    this.#connection.close();
+    if (this.#group.exclusive === undefined) this.#connection.close();
     await this.#group.close();
   }
 }

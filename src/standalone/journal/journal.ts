@@ -17,6 +17,7 @@
 
 import { allSettled } from "../../base/async/concurrency.ts";
 import type { LoopRecords } from "../../base/async/run_record.ts";
+import { isDiskFull } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { objectId } from "../../store/names.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
@@ -253,7 +254,10 @@ export class Journal {
     const folders = await glance(() => rows.map((row) => this.#foldersOf(row)));
     await catalog.transact((change) =>
       rows.forEach((row, at) => this.#addFolders(change, row, folders[at] ?? []))
-    );
+    ).catch((error) => {
+      // The next start repeats this, because a full disk lets no entry settle either.
+      if (!isDiskFull(error)) throw error;
+    });
     const entries = rows.map(journalEntry);
     for (const entry of entries) this.#entries.add(entry);
     this.#materializer.resume(entries);

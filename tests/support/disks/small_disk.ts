@@ -15,7 +15,7 @@ export class SmallDisk implements AsyncDisposable {
 
   /**
    * Mounts a new file system, with additional mount options unless it is a tmpfs. Throws with the
-   * tool's output on failure.
+   * tool's output on failure. With `resuid`, ext4 reserves a fifth of its blocks for that user.
    */
   static async mount(kind: DiskKind, sizeMiB: number, ...options: string[]): Promise<SmallDisk> {
     const temp = await TempDir.make();
@@ -27,7 +27,8 @@ export class SmallDisk implements AsyncDisposable {
       } else {
         const image = `${temp.path}/image`;
         await run("truncate", ["-s", `${sizeMiB}M`, image]);
-        if (kind === "ext4") await run("mkfs.ext4", ["-q", "-m", "0", image]);
+        const reserved = options.some((option) => option.startsWith("resuid=")) ? "20" : "0";
+        if (kind === "ext4") await run("mkfs.ext4", ["-q", "-m", reserved, image]);
         else await run("mkfs.exfat", [image]);
         await run("mount", [
           "-t",
