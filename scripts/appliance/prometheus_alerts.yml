@@ -24,6 +24,12 @@ groups:
         annotations:
           summary: "zs3 on {{ $labels.instance }} has damaged objects that it cannot repair."
 
+      - alert: Zs3DroppedUnsentFiles
+        expr: increase(zs3_dropped_unsent_total[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "zs3 on {{ $labels.instance }} has dropped unsent files of {{ $labels.bucket }}."
+
       - alert: Zs3ServerErrors
         expr: >-
           sum by (instance) (rate(zs3_requests_total{status=~"5.."}[10m]))

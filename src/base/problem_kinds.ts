@@ -88,6 +88,20 @@ export const PROBLEM_TOPICS = {
       meaning: "A cache cannot evict enough, and refuses writes.",
       remedy: "Let its replication catch up, or raise its quota.",
     },
+    "quota-full": {
+      title: "A bucket's quota refuses writes",
+      safety: "Stored objects are not affected. Clients get an error for each refused write",
+      page: "buckets",
+      meaning: "A quota has refused writes, and they would still not fit.",
+      remedy: "Raise the quota, or delete objects.",
+    },
+    "unsent-dropped": {
+      title: "Files were dropped before they were sent",
+      safety: "The dropped files are lost. The bucket has its newest files",
+      page: "replication_reference",
+      meaning: "A bucket with `drop-unsent` has dropped unsent files within the last day.",
+      remedy: "Let its replication catch up, or give it more space.",
+    },
   },
   "Access and keys": {
     "users-locked": {

@@ -9,13 +9,17 @@ export interface CopyCheck extends AsyncDisposable {
    * reason names no target, because any writer may see it.
    */
   findHold(info: ObjectInfo): Promise<string | undefined>;
+  /** Returns whether this server is sending the key of a recorder to a target. */
+  isInFlight(key: string): boolean;
+  /** Removes the queued writes that `findHold` has found for a key, after the key was dropped. */
+  forget(key: string): Promise<void>;
 }
 
 export interface CopyChecks {
   open(bucket: string): Promise<CopyCheck>;
 }
 
-/** The objects per `CopyCheck`. Opening one reads the bucket's whole queue. */
+/** The objects per `CopyCheck`. Each may read the bucket's whole queue. */
 export const COPY_CHECK_BATCH = 1000;
 /** The reason for a hold that usually ends within a second. */
 export const BEING_COPIED = "it is being copied";

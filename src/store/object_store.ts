@@ -294,6 +294,8 @@ export interface BodyDigest {
 export interface Cause {
   /** The source, if it is a browser POST form, a lifecycle rule or `zs3 restore`. */
   readonly by?: "form" | "lifecycle" | "restore";
+  /** Whether a recorder drops the object unsent. Such a deletion is never replicated. */
+  readonly isUnsent?: true;
   readonly accessKeyId?: string | undefined;
   /** The client's IP address. */
   readonly address?: string;

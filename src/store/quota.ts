@@ -10,6 +10,11 @@ export interface Quota {
   readonly whenFull: "refuse" | "evict";
   /** The time after its last use at which an object expires. Only an evicting quota has one. */
   readonly unusedMs?: number;
+  /**
+   * Whether a write may evict objects that are not replicated yet, which makes the bucket a
+   * recorder. Only an evicting quota without `unusedMs` has this, and a cluster does not apply it.
+   */
+  readonly dropsUnsent?: true;
 }
 
 /** A reservation of quota for a write in flight. Dispose of it after the change was reported. */
@@ -53,6 +58,10 @@ export function bytesToReserveEarly(
 /** Returns whether the bucket is a cache, which is a bucket whose quota evicts. */
 export function isCache(settings: BucketSettings | undefined): boolean {
   return findQuota(settings)?.whenFull === "evict";
+}
+
+export function isRecorder(settings: BucketSettings | undefined): boolean {
+  return findQuota(settings)?.dropsUnsent === true;
 }
 
 export function findQuota(settings: BucketSettings | undefined): Quota | undefined {

@@ -354,6 +354,26 @@ export const DELETIONS: readonly Break[] = [
     ],
   },
   {
+    row: "An unsent object of a recorder",
+    name: "a recorder drops unsent objects for a write that still does not fit",
+    file: "jobs/quotas/recorder.ts",
+    change: ["if (findBytes() > sumBytes(unsent)) return false;", ""],
+    caughtBy: [
+      "e2e/replication/drop_unsent.test.ts",
+      "a recorder spares locked files and the file in flight, and drops none in vain",
+    ],
+  },
+  {
+    row: "An unsent object of a recorder",
+    name: "a drop deletes the earlier copy on the target",
+    file: "store/rules/replication_queue.ts",
+    change: [" || cause.isUnsent", ""],
+    caughtBy: [
+      "e2e/replication/drop_unsent.test.ts",
+      "a dropped file keeps its earlier copy, even if deletions are replicated",
+    ],
+  },
+  {
     row: "An unfinished upload",
     name: "a recent upload expires",
     file: "jobs/upload_expiry.ts",

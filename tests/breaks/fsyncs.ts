@@ -730,6 +730,24 @@ export const FSYNCS: readonly Break[] = [
     caughtBy: ["faults/durability/file_store.test.ts", "a part is durable when it is acknowledged"],
   },
   {
+    name: "the count of a recorder's drops is not synced",
+    file: "jobs/quotas/drop_count.ts",
+    change: ["await file.sync();", ""],
+    caughtBy: [
+      "faults/durability/state_files.test.ts",
+      "the count of a recorder's drops is durable",
+    ],
+  },
+  {
+    name: "the name of a recorder's count is not synced",
+    file: "jobs/quotas/drop_count.ts",
+    change: ["await diskFiles.sync(dirname(dropsPath))", "{}"],
+    caughtBy: [
+      "faults/durability/state_files.test.ts",
+      "the count of a recorder's drops is durable",
+    ],
+  },
+  {
     name: "a long body is synced only at its end",
     file: "standalone/objects/spool.ts",
     change: ["files.sync(temps.path(this.#place.temp))", "{}"],

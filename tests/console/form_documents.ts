@@ -107,7 +107,9 @@ export function documentsOf(random: SeededRandom) {
     "quota": tag(
       "Quota",
       tag("StorageQuota", pick(1, 1234567, 2 ** 40 + 1)),
-      maybe(tag("WhenFull", "evict") + maybe(tag("UnusedSeconds", 90))),
+      maybe(
+        tag("WhenFull", "evict") + maybe(pick(tag("UnusedSeconds", 90), tag("DropUnsent", true))),
+      ),
     ),
     "encryption": tag(
       "ServerSideEncryptionConfiguration",

@@ -31,7 +31,7 @@ const CASES = {
   }],
   QUOTA_FORM: ["quota", {
     gigabytes: [/^StorageQuota/, "0.5", "20"],
-    whenFull: [/^(?:WhenFull|UnusedSeconds)/, "refuse", "evict"],
+    whenFull: [/^(?:WhenFull|UnusedSeconds|DropUnsent)/, "refuse", "evict", "drop-unsent"],
   }],
   ENCRYPTION_FORM: ["encryption", { algorithm: [/ByDefault\//, "AES256", "aws:kms"] }],
   WEBSITE_FORM: ["website", {

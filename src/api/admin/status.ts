@@ -5,6 +5,7 @@ import type { JsonObject } from "../../base/json.ts";
 import type { ProblemReport } from "../../base/problem.ts";
 import type { RunStatus } from "../../base/async/run_record.ts";
 import type { RestoreStatus } from "../../copies/restore_job.ts";
+import type { RecorderStatus } from "../../jobs/quotas/quota_report.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
@@ -47,6 +48,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly indexing?: { readonly filesAdded: number; readonly foldersLeft: number };
   /** The size of the objects that have no piece sums yet. This is not a problem. */
   readonly bytesWithoutSums?: number;
+  /** The buckets that have or had `drop-unsent`. Absent if there are none. */
+  readonly recorders?: readonly RecorderStatus[];
 
   // Clusters only.
   /** The id of the node that answers. */

@@ -85,10 +85,13 @@ export class DiskReserve {
     return this.#fits(bytes, reserves) ? missing : Math.max(missing, 1);
   }
 
-  /** Accounts for a new file of `bytes`. Throws StorageFull if the file would use the reserve. */
-  require(bytes: number): void {
+  /**
+   * Accounts for a new file of `bytes`. Throws StorageFull if less than `reserves` times the
+   * reserve would remain.
+   */
+  require(bytes: number, reserves = 1): void {
     this.#measureIfNeeded(bytes);
-    if (!this.#fits(bytes, 1)) throw new S3Error("StorageFull");
+    if (!this.#fits(bytes, reserves)) throw new S3Error("StorageFull");
     this.#freeBytes -= bytes;
     this.#freeFiles--;
     this.#grantedBytes += bytes;

@@ -21,6 +21,7 @@ export function createdLines(cache: CreatedCache, isRotated: boolean): string[] 
     : "";
   return [
     `${change}: ${formatBytes(bytes)}${expiry}`,
+    ...(cache.dropsUnsent ? ["when it is full, it drops unsent files too (drop-unsent)"] : []),
     ...(isRotated ? ["replaced both tokens: the old ones no longer work"] : []),
     "",
     `URL          ${url}`,

@@ -14,6 +14,8 @@ import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 
 const NO_COPIES: CopyCheck = {
   findHold: () => Promise.resolve(undefined),
+  isInFlight: () => false,
+  forget: () => Promise.resolve(),
   [Symbol.asyncDispose]: () => Promise.resolve(),
 };
 

@@ -135,7 +135,11 @@ export class Replication implements AsyncDisposable {
     this.sites = new Sites({ ...options, holds, targets, serverTargets, onChange });
     const context = { ...options, targets, serverTargets, holds, sites: this.sites };
     this.#deletedBuckets = new DeletedBuckets(context);
-    this.copies = new CopyGuard(context);
+    this.copies = new CopyGuard({
+      ...context,
+      isInFlight: (each, key) =>
+        this.#replicators.find(each)?.replicator?.copier.isInFlight(key) === true,
+    });
     this.#settings = new TargetSettings(context);
     this.#replicators = new Replicators(context);
     this.drills = new Drills(context);

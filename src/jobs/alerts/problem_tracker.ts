@@ -13,6 +13,8 @@ const RESOLUTION_MS_MAX = 4 * 3_600_000;
 const EVENT_KINDS = ["mass-change"];
 /** The kinds that appear only after a wait of their own, and are announced immediately. */
 const CONFIRMED_KINDS = ["disk-hanging"];
+/** The kinds that count losses. Their resolution repeats the last figures, not the first. */
+const COUNTING_KINDS = ["unsent-dropped"];
 
 /** A problem that is present or was resolved recently. It is stored as JSON. */
 export interface TrackedProblem {
@@ -66,6 +68,7 @@ export function trackProblems(
     problem.isPresent = isPresent;
     const lastedMs = nowMs - problem.sinceMs;
     const [kind] = JSON.parse(problem.id);
+    if (isPresent && COUNTING_KINDS.includes(kind)) problem.text = text;
     const isLasting = lastedMs >= APPEARANCE_MS || CONFIRMED_KINDS.includes(kind);
     if (isPresent && !problem.isAnnounced && isLasting) {
       Object.assign(problem, { text, isAnnounced: true, announcements: problem.announcements + 1 });

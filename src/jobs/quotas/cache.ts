@@ -10,11 +10,14 @@ import { KiB, MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import type { FileSearch } from "../../store/key_index.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
+import { COPY_CHECK_BATCH } from "../copy_check.ts";
 import { measureUploads, quotaExceeded } from "./bucket_size.ts";
 import { CacheScan } from "./cache_scan.ts";
 import type { Evictable } from "./disk_room.ts";
+import type { DropCount } from "./drop_count.ts";
 import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
 import { loadReadTimes } from "./read_times.ts";
+import { Recorder } from "./recorder.ts";
 import type { Listing } from "./saved_listings.ts";
 import { UseTable } from "./use_table.ts";
 import type { UseTotals } from "./use_file.ts";
@@ -33,9 +36,15 @@ const EVICTION_WAIT_MS = 300_000; // the longest that a write waits for a runnin
 const ROOM_POLL_MS = 100;
 const OBJECT_OVERHEAD_BYTES = 2 * KiB; // the average unused part of a file's last block
 const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined without a writer
+/** The skipped keys that a recorder examines again for every write, in case one has been sent. */
+const RECHECKED_KEYS_MAX = 128;
 
 export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota"> {
   readonly tablePath: string;
+  /** The file that counts the objects which were dropped unsent. */
+  readonly dropsPath: string;
+  /** Whether other nodes share the bucket. A cluster never drops an unsent object. */
+  readonly isCluster?: boolean;
   /** The file in which release 0.3.0 saved the read times. */
   readonly savedReadsPath: string;
   /** Skips a listing while the files are unchanged. */
@@ -43,6 +52,7 @@ export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota">
   readonly runInBackground: (work: () => Promise<void>) => void;
   readonly onExpiryPaused: () => void;
   readonly onFault: (error: unknown) => void;
+  readonly onCountFault: (error: unknown) => void;
 }
 
 /** The contents are those of the whole cluster. The counters are this server's, since its start. */
@@ -58,6 +68,7 @@ export class Cache implements Evictable, Disposable {
   freedBytes = 0;
   readonly #options: CacheOptions;
   readonly #eviction: Eviction;
+  readonly #recorder: Recorder;
   readonly #closing = new AbortController();
   /** The size of the parts of each incomplete upload. */
   readonly #uploads = new Map<string, number>();
@@ -85,6 +96,7 @@ export class Cache implements Evictable, Disposable {
     this.table = new UseTable({ path: options.tablePath, onFault: options.onFault });
     const onQuota = (stored: Quota | undefined) => this.noteQuota(stored);
     this.#eviction = new Eviction({ ...options, table: this.table, onQuota });
+    this.#recorder = new Recorder({ ...options, table: this.table, eviction: this.#eviction });
   }
 
   get bucket(): string {
@@ -93,6 +105,14 @@ export class Cache implements Evictable, Disposable {
 
   get bytes(): number {
     return this.table.totals.bytes + this.#uploadBytes;
+  }
+
+  get isRecorder(): boolean {
+    return this.#isCache && this.quota.dropsUnsent === true && !this.#options.isCluster;
+  }
+
+  get dropCount(): Pick<DropCount, "drops" | "isRecent"> {
+    return this.#recorder.count;
   }
 
   /** The reason why writes are refused until objects are replicated. */
@@ -143,14 +163,12 @@ export class Cache implements Evictable, Disposable {
   }
 
   async reserve(bytes: number): Promise<Reservation> {
-    if (!this.table.totals.isCounted) {
-      // The job repeats a listing that has failed, and reports the error.
-      const scan = () => this.scan().catch(() => {});
-      await (this.#firstScan ??= waitAtMost(this.#options.timers, FIRST_SCAN_WAIT_MS, scan()));
-    }
+    if (!this.table.totals.isCounted || this.isRecorder) await this.#awaitFirstScan();
     // In a cache that is above its quota, a write waits only until it has made room for itself.
-    await this.#take(bytes, Math.max(this.quota.bytes, this.bytes));
-    if (this.#needsTrim()) this.#options.runInBackground(() => this.#trim());
+    await this.#take(bytes, Math.max(this.quota.bytes, this.bytes), true);
+    if (this.#needsTrim() && !this.#skipsSearch()) {
+      this.#options.runInBackground(() => this.#trim());
+    }
     return { [Symbol.dispose]: () => void (this.#reservedBytes -= bytes) };
   }
 
@@ -158,7 +176,8 @@ export class Cache implements Evictable, Disposable {
     const { counts } = this.#eviction;
     const measure = () => this.freedBytes + counts.evictedObjects * OBJECT_OVERHEAD_BYTES;
     const before = measure();
-    const goal = { findBytes: () => this.#isCache ? bytes - (measure() - before) : 0 };
+    const isDone = () => !this.#isCache || this.#skipsSearch();
+    const goal = { findBytes: () => isDone() ? 0 : bytes - (measure() - before) };
     await this.#evictAll(goal);
     // The objects of a new cache may not have been listed yet.
     while (goal.findBytes() > 0 && this.#scanning !== undefined && !this.table.totals.isCounted) {
@@ -168,9 +187,18 @@ export class Cache implements Evictable, Disposable {
     return measure() - before;
   }
 
+  async dropForWrite(bytes: number): Promise<number> {
+    await this.#awaitFirstScan();
+    const before = this.freedBytes;
+    const findBytes = () => this.isRecorder ? bytes - (this.freedBytes - before) : 0;
+    while (findBytes() > 0 && await this.#recorder.makeRoom(findBytes));
+    return this.freedBytes - before;
+  }
+
   /** Saves the table, expires unused objects, and applies a quota that was lowered. */
   async maintain(): Promise<void> {
     await this.table.flush();
+    if (this.isRecorder) await this.#recorder.maintain();
     const { unusedMs } = this.quota;
     if (unusedMs !== undefined) await this.#expire(unusedMs);
     if (this.#needsTrim()) await this.#trim(IDLE_RETRY_MS);
@@ -186,7 +214,7 @@ export class Cache implements Evictable, Disposable {
     if (this.#refused === undefined) return;
     const bytes = Math.min(this.#refused.bytes, this.quota.bytes);
     try {
-      await this.#take(bytes, this.quota.bytes);
+      await this.#take(bytes, this.quota.bytes, false);
       this.#reservedBytes -= bytes;
       this.#refused = undefined;
     } catch (error) {
@@ -221,6 +249,14 @@ export class Cache implements Evictable, Disposable {
     this.#isExpiryPaused = eviction.lacksPeerUses;
   }
 
+  /** A recorder also waits for a table that exists, because a crash may have left it too large. */
+  async #awaitFirstScan(): Promise<void> {
+    if (this.table.totals.isCounted && this.#lastScan.endedMs !== -Infinity) return;
+    // The job repeats a listing that has failed, and reports the error.
+    const scan = () => this.scan().catch(() => {});
+    await (this.#firstScan ??= waitAtMost(this.#options.timers, FIRST_SCAN_WAIT_MS, scan()));
+  }
+
   async #runScan(): Promise<void> {
     const { timers, savedReadsPath } = this.#options;
     const startMs = timers.elapsed();
@@ -249,23 +285,33 @@ export class Cache implements Evictable, Disposable {
     else this.#uploads.set(uploadId, bytes);
   }
 
-  /** Evicts until `bytes` fit below `limit`, and adds them to the reserved bytes. */
-  async #take(bytes: number, limit: number): Promise<void> {
+  /**
+   * Evicts until `bytes` fit below `limit`, and adds them to the reserved bytes. Only a real write
+   * may drop unsent objects.
+   */
+  async #take(bytes: number, limit: number, isWrite: boolean): Promise<void> {
     // If the quota is raised during the wait, eviction stops before it reaches `limit`.
-    const isFull = () =>
-      this.#isEnforced() &&
-      this.bytes + this.#reservedBytes + bytes > Math.max(limit, this.quota.bytes);
+    const findLack = () =>
+      this.#isEnforced()
+        ? this.bytes + this.#reservedBytes + bytes - Math.max(limit, this.quota.bytes)
+        : 0;
+    const isFull = () => findLack() > 0;
+    const mayDrop = () => isWrite && this.isRecorder;
     if (bytes > 0 && isFull()) {
       const { timers } = this.#options;
       const arrivedMs = timers.elapsed();
+      const { keys = 0 } = this.#eviction.skipped ?? {};
+      if (mayDrop() && keys <= RECHECKED_KEYS_MAX) this.#eviction.skipped = undefined;
       this.#waitingBytes += bytes;
       try {
         do {
           if (timers.elapsed() > arrivedMs + EVICTION_WAIT_MS) throw new S3Error("SlowDown");
-          const exhaustedAt = await this.#runBatch();
-          if (exhaustedAt === this.#revision && isFull()) {
-            await this.#waitOrRefuse(bytes, arrivedMs);
+          const exhaustedAt = this.#skipsSearch() ? this.#revision : await this.#runBatch();
+          if (exhaustedAt === undefined || !isFull()) continue;
+          if (mayDrop() && await this.#recorder.makeRoom(() => mayDrop() ? findLack() : 0)) {
+            continue;
           }
+          if (exhaustedAt === this.#revision) await this.#waitOrRefuse(bytes, arrivedMs);
         } while (isFull());
       } finally {
         this.#waitingBytes -= bytes;
@@ -323,6 +369,15 @@ export class Cache implements Evictable, Disposable {
   /** Returns whether the bucket is a cache whose table knows which objects are the oldest. */
   #isEnforced(): boolean {
     return this.#isCache && this.table.totals.isCounted && !this.#closing.signal.aborted;
+  }
+
+  /**
+   * Returns whether a recorder has so many unsent objects that its writes do not wait for a search
+   * for sent ones. `maintain` continues that search.
+   */
+  #skipsSearch(): boolean {
+    const { keys = 0, retryAtMs = 0 } = this.#eviction.skipped ?? {};
+    return this.isRecorder && keys > COPY_CHECK_BATCH && this.#options.timers.elapsed() < retryAtMs;
   }
 
   #needsTrim(): boolean {

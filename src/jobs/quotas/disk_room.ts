@@ -16,6 +16,10 @@ export interface Evictable {
   findOldestMs(): number;
   /** Evicts objects that take about `bytes` on the disk. Returns the space that they took. */
   giveWay(bytes: number): Promise<number>;
+  /** Whether the bucket drops unsent objects for its own writes. */
+  readonly isRecorder: boolean;
+  /** Frees `bytes` for a write to a recorder, or else drops nothing. Returns the freed bytes. */
+  dropForWrite(bytes: number): Promise<number>;
 }
 
 /** The disks of a deployment. */

@@ -11,7 +11,7 @@ import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { findObject } from "../../store/find_object.ts";
-import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
+import type { Cause, ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
 import { findQuota, type Quota } from "../../store/quota.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { BEING_COPIED, COPY_CHECK_BATCH, type CopyChecks } from "../copy_check.ts";
@@ -29,7 +29,7 @@ const DELETIONS_MAX = 64;
 /** The pause before skipped keys are examined again, as a multiple of the time that they took. */
 const SKIPPED_RETRY_SHARE = 20;
 const SKIPPED_RETRY_MS_MIN = 100;
-const CAUSE = { by: "lifecycle" } as const;
+const CAUSE: Cause = { by: "lifecycle" };
 
 export interface EvictionOptions {
   readonly store: ObjectStore;
@@ -69,7 +69,7 @@ export interface Skipped {
   error?: unknown;
 }
 
-interface Candidate {
+export interface Candidate {
   readonly use: Use;
   /** All versions of the key, newest first. */
   readonly versions: readonly [ListedVersionEntry, ...ListedVersionEntry[]];
@@ -104,9 +104,14 @@ export class Eviction {
     this.#options = options;
   }
 
+  /** Excludes batches until the result is disposed of. */
+  takeTurn(): Promise<Disposable> {
+    return this.#turn.acquire(1);
+  }
+
   /** Runs one batch. Returns false if the goal is not reached and no key is left to examine. */
   async runBatch(goal: Goal): Promise<boolean> {
-    using _turn = await this.#turn.acquire(1);
+    using _turn = await this.takeTurn();
     const { table, timers } = this.#options;
     const { retryAtMs = 0, startMs = 0 } = this.skipped ?? {};
     if (timers.elapsed() >= Math.max(retryAtMs, startMs + (goal.retryMs ?? SKIPPED_RETRY_MS_MIN))) {
@@ -142,12 +147,12 @@ export class Eviction {
   async #examine(uses: readonly Use[], goal: Goal): Promise<void> {
     const startMs = this.#options.timers.elapsed();
     const kept = new Map<Use, Kept>();
-    await this.#evict(await this.#confirm(uses, kept), goal, kept);
+    await this.#evict(await this.confirm(uses, kept), goal, kept);
     // A deletion also fails if another node has evicted the key first. Such a key is not kept.
     const refused = kept.values().filter((one) => !("hold" in one || "error" in one));
     const unsure = refused.map(({ use }) => use).toArray();
-    if (unsure.length > 0) await this.#confirm(unsure, kept);
-    const unchanged = uses.filter((use) => kept.has(use) && this.#isUnchanged(use));
+    if (unsure.length > 0) await this.confirm(unsure, kept);
+    const unchanged = uses.filter((use) => kept.has(use) && this.isUnchanged(use));
     this.#skip(unchanged.flatMap((use) => kept.get(use) ?? []), startMs);
     // A few unreadable objects must not stop the eviction, but an outage must.
     const failed = kept.values().filter((one) => "error" in one).toArray();
@@ -155,7 +160,7 @@ export class Eviction {
   }
 
   /** Finds the versions of the keys, and corrects the entries that prove to be out of date. */
-  async #confirm(uses: readonly Use[], kept: Map<Use, Kept>): Promise<Candidate[]> {
+  async confirm(uses: readonly Use[], kept = new Map<Use, Kept>()): Promise<Candidate[]> {
     const { store, bucket, table, findPeerUses, onQuota } = this.#options;
     const [found, peerUses] = await Promise.all([
       store.findBucket(bucket),
@@ -167,7 +172,7 @@ export class Eviction {
     const confirm = async (use: Use, peerUsedMs: number): Promise<Candidate[]> => {
       const { key } = use;
       const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);
-      if (!this.#isUnchanged(use)) return [];
+      if (!this.isUnchanged(use)) return [];
       if (newest === undefined) {
         table.set(key, undefined);
         return [];
@@ -231,31 +236,34 @@ export class Eviction {
           return;
         }
         bytes -= use.bytes;
-        await this.#remove(candidate, goal).catch((error) => {
-          const isKept = error instanceof S3Error && KEPT_ERRORS.has(error.code);
-          kept.set(use, isKept ? { use } : { use, error });
+        await this.remove(candidate, CAUSE, goal).catch((error) => {
+          kept.set(use, isKeptError(error) ? { use } : { use, error });
         });
       }));
     }
   }
 
-  /** Deletes a key's versions oldest first, so that a noncurrent version never becomes current. */
-  async #remove({ use, versions }: Candidate, goal: Goal): Promise<void> {
+  /**
+   * Deletes a key's versions oldest first, so that a noncurrent version never becomes current.
+   * Returns false if the key was used in the meantime.
+   */
+  async remove({ use, versions }: Candidate, cause = CAUSE, goal?: Goal): Promise<boolean> {
     const { store, bucket, table, clock } = this.#options;
     const ifCurrent = infoOf(versions[0]);
     const isUsed = () => (table.find(use.key)?.position ?? use.position) > use.position;
     for (const version of versions.toReversed()) {
-      if (isUsed()) return;
+      if (isUsed()) return false;
       const { key, versionId } = infoOf(version);
       const isReplaceable = version.kind === "object" &&
         (versionId ?? NULL_VERSION) === NULL_VERSION;
       const condition = { ifCurrent, ...(isReplaceable && { ifMatch: version.object.etag }) };
-      await store.delete({ bucket, key, versionId }, condition, CAUSE);
-      if (version.kind === "marker") continue;
-      if (goal.expiresBeforeMs !== undefined) this.counts.expiredObjects++;
+      await store.delete({ bucket, key, versionId }, condition, cause);
+      if (version.kind === "marker" || cause.isUnsent) continue;
+      if (goal?.expiresBeforeMs !== undefined) this.counts.expiredObjects++;
       else this.#countEvicted(version.object.size, Math.max(0, clock.now() - use.usedMs));
     }
-    if (this.#isUnchanged(use)) table.set(use.key, undefined);
+    if (this.isUnchanged(use)) table.set(use.key, undefined);
+    return true;
   }
 
   #countEvicted(bytes: number, ageMs: number): void {
@@ -279,15 +287,14 @@ export class Eviction {
     }
   }
 
-  #isUnchanged({ key, bytes, position, usedMs }: Use): boolean {
+  isUnchanged({ key, bytes, position, usedMs }: Use): boolean {
     const current = this.#options.table.find(key);
     return current?.position === position && current.usedMs === usedMs && current.bytes === bytes;
   }
 }
 
-/** The errors that mean that a version is locked, was replaced, or is already deleted. */
-const KEPT_ERRORS: ReadonlySet<string> = new Set([
-  "AccessDenied",
-  "PreconditionFailed",
-  "NoSuchKey",
-]);
+/** Returns whether a deletion failed because the version is locked, replaced or already deleted. */
+export function isKeptError(error: unknown): boolean {
+  return error instanceof S3Error &&
+    ["AccessDenied", "PreconditionFailed", "NoSuchKey"].includes(error.code);
+}

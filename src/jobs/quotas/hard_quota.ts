@@ -62,6 +62,11 @@ export class HardQuota {
     return { endedMs: this.#countedAt, tookMs: this.#tookMs, bytes: this.#bytes };
   }
 
+  /** The size of the bucket without the writes in flight, or undefined until it is counted. */
+  get usedBytes(): number | undefined {
+    return this.#versionBytes === Infinity ? undefined : this.#versionBytes + this.#uploadBytes;
+  }
+
   async reserve(quota: Quota, bytes: number): Promise<Reservation> {
     const fits = (): boolean => this.#bytes + bytes <= quota.bytes;
     if (this.#versionBytes === Infinity) await this.#count();

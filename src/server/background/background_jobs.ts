@@ -18,6 +18,7 @@ import { replacesMinio } from "../deployments/minio_volume.ts";
 import { createIntegrityJobs } from "./integrity_jobs.ts";
 import { locateMirrors } from "./mirror_settings.ts";
 import { exposeValues } from "../metrics/descriptions.ts";
+import { exposeQuotas } from "../metrics/quota_metrics.ts";
 import { exposeEvents } from "../metrics/store_metrics.ts";
 import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
@@ -187,6 +188,7 @@ export async function openJobs(
       exposeValues(metrics, { zs3_lifecycle_removed_total: byLabel("bucket", lifecycle.removed) });
       exposeEvents(metrics, events.counts);
       exposeValues(metrics, { zs3_evicted_total: byLabel("bucket", quotas.evicted) });
+      exposeQuotas(metrics, quotas.report());
     },
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };

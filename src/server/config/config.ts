@@ -215,6 +215,13 @@ function parseAllBuckets(settings: Settings, environment: Environment): readonly
       throw new UsageError(`dir= in ${origin} cannot be used with ${settings.findOrigin(flag)}`);
     }
   }
+  const clusterFlag = (["distributed", "index"] as const).find((flag) => settings.value(flag));
+  if (clusterFlag !== undefined && own.some(({ quota }) => quota?.dropsUnsent)) {
+    throw new UsageError(
+      `drop-unsent in ${settings.findOrigin("buckets")} needs a single server, and cannot be ` +
+        `used with ${settings.findOrigin(clusterFlag)}`,
+    );
+  }
   const isNew = ({ name }: BucketSpec) => !own.some((bucket) => bucket.name === name);
   return [...own, ...parseDefaultBuckets(environment).filter(isNew)];
 }

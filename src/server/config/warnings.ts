@@ -79,7 +79,9 @@ function bucketWarnings(settings: Settings): readonly string[] {
 
 function findOption({ name, folder }: BucketSpec): string | undefined {
   if (folder !== undefined) return undefined;
-  return /^(ro|read-?only)$/.test(name) ? "readonly" : /^(public|evict)$/.exec(name)?.[0];
+  return /^(ro|read-?only)$/.test(name)
+    ? "readonly"
+    : /^(public|evict|drop-unsent)$/.exec(name)?.[0];
 }
 
 /**
@@ -93,6 +95,9 @@ function describeWithout(
     return `is NOT READ-ONLY: clients can overwrite and delete the files in ${folder.path}`;
   }
   if (option === "evict" && quota?.whenFull === "refuse") return "refuses uploads when it is full";
+  if (option === "drop-unsent" && quota?.whenFull === "evict" && !quota.dropsUnsent) {
+    return "refuses uploads when it is full of unsent files";
+  }
   return option === "public" && !isPublic && (folder ?? quota) ? "is not public" : undefined;
 }
 

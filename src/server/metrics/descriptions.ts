@@ -53,6 +53,17 @@ export const METRIC_GROUPS = {
     zs3_lifecycle_removed_total:
       "Number of objects, versions and multipart uploads that lifecycle rules removed, by bucket.",
     zs3_evicted_total: "Number of objects evicted to keep a bucket within its quota, by bucket.",
+    zs3_quota_bytes: "Quota in bytes of each bucket that has one, for the first 100 by name.",
+    zs3_quota_used_bytes:
+      "Bytes that count towards each bucket's quota. Absent until they have been counted.",
+    zs3_quota_refused_total: "Number of writes that a quota refused on this server, by bucket.",
+    zs3_dropped_unsent_total:
+      "Number of objects that `drop-unsent` removed before they were replicated, by bucket. A restart does not reset it.",
+    zs3_dropped_unsent_bytes_total: "Total size in bytes of those objects, by bucket.",
+    zs3_dropped_unsent_from_timestamp_seconds:
+      "Unix time at which the oldest object of the latest series of drops was written, by bucket.",
+    zs3_dropped_unsent_to_timestamp_seconds:
+      "Unix time at which the newest object of the latest series of drops was written, by bucket.",
     zs3_events_waiting:
       "Number of event notifications that await delivery, by bucket and webhook, as seen by this server.",
     zs3_events_delivered_total: "Number of event notifications delivered to webhooks.",

@@ -2,14 +2,19 @@
  * Evicts from the caches on a disk before a write to any of its buckets fails for lack of space.
  * Eviction begins when less than twice the disk's reserve would remain. A write waits for it only
  * when it would come close to the reserve.
+ *
+ * A recorder does not restore the reserve with its unsent objects, because a runaway log would take
+ * that space again and again. Each of its writes drops only as many bytes as it adds.
  */
 
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { findDevice, findSpace } from "../../base/disk/disk_usage.ts";
 import { unlessUnavailable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS, MiB } from "../../base/limits.ts";
+import { KiB, LIMITS, MiB } from "../../base/limits.ts";
 import { type DiskRoom, type Evictable, evictOldest } from "../../jobs/quotas/disk_room.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketFolders } from "./bucket_folders.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -24,6 +29,10 @@ const MARGIN_BYTES = LIMITS.partBytesMin;
 /** The limits of one round of eviction, after which the disk is measured again. */
 const ROUND_BYTES_MIN = 1 * MiB;
 const ROUND_BYTES_MAX = 8 * MiB;
+/** The space that a recorder's write needs apart from its body, mainly for the catalog. */
+const RECORDER_MARGIN_BYTES = 256 * KiB;
+/** The share of the reserve that a recorder leaves free if it has nothing to drop. */
+const RECORDER_RESERVES = 0.25;
 
 export interface CacheRoomOptions {
   readonly folders: BucketFolders;
@@ -45,6 +54,9 @@ export class CacheRoom implements DiskRoom {
   /** The round in progress on each disk. It resolves to whether it has evicted anything. */
   readonly #rounds = new Map<DiskReserve, Promise<boolean>>();
   readonly #capacities = new Map<string, number | undefined>();
+  /** The bytes that each recorder has dropped for this disk, and that its writes have not used. */
+  readonly #credits = new WeakMap<Evictable, number>();
+  readonly #drops = new KeyedQueue();
 
   constructor(options: CacheRoomOptions) {
     this.#options = options;
@@ -53,6 +65,11 @@ export class CacheRoom implements DiskRoom {
   /** Whether the server has any cache. */
   get isUsed(): boolean {
     return this.listCaches().length > 0;
+  }
+
+  /** Returns the multiple of the reserve that a write must leave. `make` decides for a recorder. */
+  reservesOf(bucket: string): number {
+    return this.#findRecorder(bucket) === undefined ? 1 : 0;
   }
 
   findCapacity(bucket: string): number | undefined {
@@ -82,7 +99,8 @@ export class CacheRoom implements DiskRoom {
     // Eviction itself may write to the system bucket, and would wait for itself.
     if (bucket === SYSTEM_BUCKET || !this.isUsed) return;
     const { folders } = this.#options;
-    const findShortfall = () => look(() => folders.reserveOf(bucket).findShortfall(sizeBytes, 1));
+    const findShortfall = () =>
+      look(() => folders.reserveOf(bucket).findShortfall(sizeBytes, this.reservesOf(bucket)));
     if (sizeBytes > MARGIN_BYTES && await findShortfall() > 0) {
       const caches = await this.#listCachesBeside(bucket);
       const cachedBytes = caches.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -90,13 +108,52 @@ export class CacheRoom implements DiskRoom {
       const isHopeless = cachedBytes > 0 && await findShortfall() > cachedBytes;
       if (isHopeless) throw new S3Error("StorageFull");
     }
-    await this.make(bucket, 0);
+    await this.#makeOnDiskOf(bucket, 0);
+    // A larger body makes its room as it arrives.
+    await this.#dropForWrite(bucket, sizeBytes <= INLINE_BODY_BYTES_MAX ? sizeBytes : 0);
     if (folders.isMountPoint(bucket)) await this.#makeOnDiskOf(SYSTEM_BUCKET, 0); // for the catalog
   }
 
   /** Makes room for `bytes` on the bucket's disk, as far as its caches allow. */
   async make(bucket: string, bytes: number): Promise<void> {
-    if (bucket !== SYSTEM_BUCKET) await this.#makeOnDiskOf(bucket, bytes);
+    if (bucket === SYSTEM_BUCKET) return;
+    await this.#makeOnDiskOf(bucket, bytes);
+    await this.#dropForWrite(bucket, bytes);
+  }
+
+  /** Drops unsent objects for `bytes` that a recorder writes into the reserve. Throws StorageFull. */
+  async #dropForWrite(bucket: string, bytes: number): Promise<void> {
+    const recorder = this.#findRecorder(bucket);
+    if (recorder === undefined) return;
+    const findShortfall = (reserves: number, marginBytes = 0) =>
+      look(() =>
+        this.#options.folders.reserveOf(bucket).findShortfall(bytes + marginBytes, reserves)
+      );
+    await this.#drops.run(bucket, async () => {
+      if (await findShortfall(1) <= 0) {
+        this.#credits.delete(recorder);
+        return;
+      }
+      let credit = this.#credits.get(recorder) ?? 0;
+      const findLack = async () =>
+        Math.max(
+          Math.min(await findShortfall(1), bytes - credit),
+          await findShortfall(0, RECORDER_MARGIN_BYTES),
+        );
+      if (await findLack() > 0) await this.#releaseDeleted();
+      const lack = await findLack();
+      const freed = lack > 0 ? await recorder.dropForWrite(lack) : 0;
+      if (freed > 0) await this.#releaseDeleted();
+      if (freed < lack && await findShortfall(RECORDER_RESERVES) > 0) {
+        throw new S3Error("StorageFull");
+      }
+      credit += freed;
+      this.#credits.set(recorder, Math.max(0, credit - bytes));
+    });
+  }
+
+  #findRecorder(bucket: string): Evictable | undefined {
+    return this.listCaches().find((cache) => cache.bucket === bucket && cache.isRecorder);
   }
 
   async #makeOnDiskOf(bucket: string, bytes: number): Promise<void> {

@@ -320,9 +320,10 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   /** Accounts for a file of `bytes`, for which caches give way. Throws StorageFull. */
   async #requireRoom(bucket: string, bytes: number): Promise<void> {
-    await this.#context.room.admit(bucket, bytes);
-    await this.makeRoom(bucket, bytes);
-    await look(() => this.#context.folders.reserveOf(bucket).require(bytes));
+    const { folders, room } = this.#context;
+    await room.admit(bucket, bytes);
+    await room.make(bucket, bytes);
+    await look(() => folders.reserveOf(bucket).require(bytes, room.reservesOf(bucket)));
   }
 
   async #writePart(
@@ -351,6 +352,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       temps,
       files,
       reserve,
+      reserves: this.#context.room.reservesOf(bucket),
       makeRoom: (bytes) => this.makeRoom(bucket, bytes),
       bucket,
       openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),

@@ -357,10 +357,12 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   /** Checks the free space. A body in the journal is stored twice, as a row and then as a file. */
   #requireSpace(blob: FileBlob): void {
-    const { folders, reserve } = this.#context;
-    for (const disk of new Set([reserve, folders.reserveOf(this.#target.bucket)])) {
-      disk.require(blob.kind === "bytes" ? 2 * blob.bytes.length : 0);
-    }
+    const { folders, reserve, room } = this.#context;
+    const { bucket } = this.#target;
+    const bytes = blob.kind === "bytes" ? 2 * blob.bytes.length : 0;
+    const own = folders.reserveOf(bucket);
+    if (own !== reserve) reserve.require(bytes);
+    own.require(bytes, room.reservesOf(bucket));
   }
 
   /** Returns the blob as a synced file, to which a small body is written first. */

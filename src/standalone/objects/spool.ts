@@ -21,6 +21,8 @@ export interface SpoolOptions {
   readonly reserve: DiskReserve;
   /** Lets caches give way for the next bytes. It is called only while the disk is nearly full. */
   readonly makeRoom?: (bytes: number) => Promise<void>;
+  /** The result of `CacheRoom.reservesOf`. The default is 1. */
+  readonly reserves?: number;
   /** The target bucket, which determines the temp directory. */
   readonly bucket: string;
   readonly openMd5: () => BodyMd5;
@@ -122,9 +124,9 @@ export class Spool {
     if (bytes.length === 0) return;
     this.#written += bytes.length;
     if (this.#written > this.#place.sizeMax) throw new S3Error("IncompleteBody");
-    const { reserve, makeRoom } = this.#options;
+    const { reserve, reserves, makeRoom } = this.#options;
     if (await look(() => isShortOfRoom(reserve, bytes.length))) await makeRoom?.(bytes.length);
-    await look(() => reserve.require(bytes.length));
+    await look(() => reserve.require(bytes.length, reserves));
     this.#writing = file.write(bytes);
     this.#writing.catch(() => {});
     this.#syncAhead();

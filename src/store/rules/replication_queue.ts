@@ -77,7 +77,7 @@ export function withReplication<Blob, Answer>(
   return (state, stamp) => {
     const decision = rule(state, stamp);
     const { settings } = state.bucket;
-    if (settings?.replication === undefined) return decision;
+    if (settings?.replication === undefined || cause.isUnsent) return decision;
     const { change, answer } = decision;
     const kind = findKind(state, change);
     const size = change.add?.kind === "object" ? change.add.info.size : 0;

@@ -1,6 +1,7 @@
 /** Tests that marks, records and restored files are durable when their writers return. */
 
 import { assert, assertEquals } from "@std/assert";
+import { systemTimers } from "../../../src/base/async/timers.ts";
 import { serveCalls } from "../../../src/base/disk/disk_program.ts";
 import { callsFor } from "../../../src/base/disk/disk.ts";
 import { readOnlyFiles } from "../../../src/base/disk/read_only_files.ts";
@@ -15,6 +16,7 @@ import { createMirror, endMirror } from "../../../src/copies/replication/mirror/
 import { MirrorPast } from "../../../src/copies/replication/mirror/mirror_past.ts";
 import { MirrorReceipt } from "../../../src/copies/replication/mirror/mirror_receipt.ts";
 import { claimFolder } from "../../../src/copies/restore/served_folders.ts";
+import { DropCount } from "../../../src/jobs/quotas/drop_count.ts";
 import { markDataDir } from "../../../src/server/deployments/required_data_dir.ts";
 import { unfinishedImportsOf } from "../../../src/server/deployments/unfinished_imports.ts";
 import { makePlainEntries, placePlainFile } from "../../../src/server/recovery/plain_files.ts";
@@ -32,6 +34,10 @@ const WRITERS: Record<string, (path: string) => (() => unknown)[]> = {
     path,
   ) => [() => replaceFile(readOnlyFiles(diskFiles, () => false), `${path}/file`, "text")],
   "the marker of a data directory": (path) => [() => markDataDir({ dataDirMarker: `${path}/m` })],
+  "the count of a recorder's drops": (path) => {
+    const count = new DropCount({ dropsPath: `${path}/count`, timers: systemTimers });
+    return [1, 2].map((size) => () => count.add([{ size, modifiedMs: 1 }], () => true));
+  },
   "the list of unfinished imports": (path) =>
     ["add", "remove"].map((change) => () => unfinishedImportsOf(path)[change]("zs3 import")),
   "the time at which a mirror was complete": (path) =>

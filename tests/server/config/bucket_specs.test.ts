@@ -45,3 +45,16 @@ Deno.test("a folder's path is treated like the paths of other settings", () => {
   assertThrows(() => parse('photos:dir="/My Photos"'), UsageError, "without quotes");
   assertThrows(() => parse("photos:dir=$HOME/Photos"), UsageError, "does not expand variables");
 });
+
+Deno.test("drop-unsent needs an evicting quota on a single server", () => {
+  const recorder = "rec:size=1G:evict:drop-unsent";
+  assertEquals(parse(recorder).buckets[0].quota.dropsUnsent, true);
+  assertThrows(() => parse("rec:size=1G:drop-unsent"), UsageError, "needs a size and evict");
+  assertThrows(() => parse(`${recorder}:unused=1d`), UsageError, "use a lifecycle rule");
+  assertMatch(parse("rec:size=1G:evict,drop-unsent").warnings.join(), /rec refuses uploads/);
+  assertThrows(
+    () => parseConfig(["--distributed", `--buckets=${recorder}`], {}),
+    UsageError,
+    "needs a single server",
+  );
+});

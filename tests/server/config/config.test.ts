@@ -590,11 +590,11 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["--secret-key=longsecret"], "only the secret key is set: also set ZS3_ACCESS_KEY"],
   [
     ["--buckets=A,b"],
-    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly][:unverified]], with names",
+    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d|:drop-unsent]]][:dir=PATH[:readonly][:unverified]], with names",
   ],
   [
     ["--buckets=abc:private"],
-    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly][:unverified]], with names",
+    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d|:drop-unsent]]][:dir=PATH[:readonly][:unverified]], with names",
   ],
   [["--buckets=abc,abc:public"], '--buckets must name each bucket once, not "abc,abc:public"'],
   [["--buckets=abc:size=1G:unused=1d"], "--buckets must be a list of NAME"],
@@ -602,7 +602,7 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["--buckets=abc:size=1K"], "--buckets must have bucket sizes of at least 1M, such as size=64M"],
   [
     ["--buckets=abc:evict"],
-    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly][:unverified]],",
+    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d|:drop-unsent]]][:dir=PATH[:readonly][:unverified]],",
   ],
   [["--region=eu west"], '--region must be a region name such as us-east-1, not "eu west"'],
   [["--domain=s3.test", "--website-domain=s3.test"], "--website-domain must not be the same as"],

@@ -47,6 +47,8 @@ export interface Cache extends CacheTokens {
   readonly name: string;
   readonly bytes: number;
   readonly unusedMs?: number | undefined;
+  /** Present if the bucket drops objects that are not replicated yet. */
+  readonly dropsUnsent?: true;
   /** The change to the bucket. "converted" means that an ordinary bucket became a cache. */
   readonly outcome: "created" | "converted" | "updated" | "unchanged";
   readonly warnings: readonly string[];

@@ -32,11 +32,20 @@ export async function putCache(
   const { store } = services;
   const { name } = spec;
   const result = await putWithUsers(services, "cache", spec, () => putBucket(store, spec, owner));
-  const { quota: { bytes, unusedMs }, outcome, ...users } = result;
+  const { quota: { bytes, unusedMs, dropsUnsent }, outcome, ...users } = result;
   const locks = store.knownSettings(name)?.lock === undefined
     ? []
     : [`the bucket ${name} has Object Lock, and locked entries are never evicted`];
-  return { name, bytes, unusedMs, outcome, ...users, warnings: [...users.warnings, ...locks] };
+  const warnings = [...users.warnings, ...locks];
+  return {
+    name,
+    bytes,
+    unusedMs,
+    ...(dropsUnsent && { dropsUnsent }),
+    outcome,
+    ...users,
+    warnings,
+  };
 }
 
 async function putBucket(
@@ -75,6 +84,13 @@ export function requireEmptyForCache(store: ObjectStore, name: string): Promise<
 
 function quotaOf(spec: CacheSpec, old: Quota | undefined): Quota {
   const { name, bytes = old?.bytes, unusedMs = old?.unusedMs } = spec;
+  if (old?.dropsUnsent && unusedMs) {
+    throw invalidArgument(
+      `The bucket ${name} has drop-unsent, which excludes an expiry of unused entries. ` +
+        "Use a lifecycle rule to limit the age of its files.",
+    );
+  }
+  if (old?.dropsUnsent) return { ...old, bytes: bytes ?? old.bytes };
   if (bytes !== undefined) return { bytes, whenFull: "evict", ...(unusedMs && { unusedMs }) };
   throw invalidArgument(`There is no cache ${name} yet, so it needs a size, such as --size=50G.`);
 }

@@ -1,6 +1,6 @@
 /**
  * GetBucketQuota and PutBucketQuota, modeled on Huawei OBS and extended with the elements
- * `WhenFull` and `UnusedSeconds`:
+ * `WhenFull`, `UnusedSeconds` and `DropUnsent`:
  * https://support.huaweicloud.com/intl/en-us/api-obs/obs_04_0052.html
  */
 
@@ -8,6 +8,7 @@ import { invalidRequest } from "../../../base/errors.ts";
 import { MiB } from "../../../base/limits.ts";
 import { shell } from "../../../base/shell.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
+import { Store } from "../../../store/store.ts";
 import { xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml } from "../../protocol/xml_reader.ts";
 import { APPROVAL_HEADER, requireApproved } from "../approval.ts";
@@ -17,13 +18,22 @@ import { announceEviction, findServedPath } from "./eviction_effects.ts";
 
 export const QUOTA: Setting = {
   GetBucketQuota: getWith(({ settings }) => {
-    const { bytes = 0, whenFull, unusedMs } = findQuota(settings) ?? {};
+    const { bytes = 0, whenFull, unusedMs, dropsUnsent } = findQuota(settings) ?? {};
     const UnusedSeconds = unusedMs && Math.ceil(unusedMs / 1000);
-    return xmlDocument("Quota", { StorageQuota: bytes, WhenFull: whenFull, UnusedSeconds });
+    return xmlDocument("Quota", {
+      StorageQuota: bytes,
+      WhenFull: whenFull,
+      UnusedSeconds,
+      DropUnsent: dropsUnsent,
+    });
   }),
   // A `StorageQuota` of 0 removes the quota.
   PutBucketQuota: putWith(async (body, call) => {
     const quota = parseQuotaXml(body);
+    const { store } = call.services;
+    if (quota.dropsUnsent && !(store instanceof Store && store.index.tree !== undefined)) {
+      throw invalidRequest("DropUnsent needs a single server. A cluster does not support it.");
+    }
     if (quota.bytes > 0 && quota.whenFull === "evict") await checkEviction(call, quota.bytes);
     return { settings: { quota: quota.bytes === 0 ? null : JSON.stringify(quota) } };
   }),
@@ -52,12 +62,24 @@ async function checkEviction(
 
 /** Throws MalformedXML. */
 function parseQuotaXml(bytes: Uint8Array): Quota {
-  const root = parseXml(bytes, "Quota").allow("StorageQuota", "WhenFull", "UnusedSeconds");
+  const root = parseXml(bytes, "Quota").allow(
+    "StorageQuota",
+    "WhenFull",
+    "UnusedSeconds",
+    "DropUnsent",
+  );
   const size = root.findText("StorageQuota")?.trim() ?? "";
   if (!/^\d{1,15}$/.test(size)) throw malformed("StorageQuota must be a number of bytes.");
   const mode = root.findText("WhenFull")?.trim() ?? "refuse";
   const whenFull = oneOf("WhenFull", mode, ["refuse", "evict"]);
   const unused = root.findText("UnusedSeconds")?.trim();
+  const drop = root.findText("DropUnsent")?.trim() ?? "false";
+  if (oneOf("DropUnsent", drop, ["true", "false"]) === "true") {
+    if (whenFull !== "evict" || unused !== undefined) {
+      throw malformed("DropUnsent requires that WhenFull is evict, and excludes UnusedSeconds.");
+    }
+    return { bytes: Number(size), whenFull, dropsUnsent: true };
+  }
   if (unused === undefined) return { bytes: Number(size), whenFull };
   if (!/^[1-9]\d{0,8}$/.test(unused)) throw malformed("UnusedSeconds must be a positive number.");
   if (whenFull !== "evict") throw malformed("UnusedSeconds requires that WhenFull is evict.");

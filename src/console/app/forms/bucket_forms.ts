@@ -51,9 +51,14 @@ export const QUOTA_FORM = formOf<Tree>({
     },
   },
   whenFull: {
-    get: (tree) => textIn(tree, "WhenFull") || "refuse",
-    // Only an evicting quota can expire unused objects.
-    set: (tree, mode) => withTexts(withTexts(tree, "UnusedSeconds"), "WhenFull", mode),
+    get: (tree) =>
+      textIn(tree, "DropUnsent") === "true" ? "drop-unsent" : textIn(tree, "WhenFull") || "refuse",
+    set(tree, mode) {
+      // Only a quota that evicts, and that keeps unsent objects, can expire unused objects.
+      const plain = withTexts(withTexts(tree, "UnusedSeconds"), "DropUnsent");
+      if (mode !== "drop-unsent") return withTexts(plain, "WhenFull", mode);
+      return withTexts(withTexts(plain, "WhenFull", "evict"), "DropUnsent", "true");
+    },
   },
 });
 

@@ -20,6 +20,7 @@ import {
   queueOf,
 } from "../../../store/rules/replication_queue.ts";
 import { parseObjectPath } from "../../../store/names.ts";
+import { isRecorder } from "../../../store/quota.ts";
 import {
   findRule,
   holdsVersions,
@@ -42,6 +43,7 @@ import type { Holds } from "../targets/holds.ts";
 import { isInDoubt, placeReading, placeTiming } from "../past/past_clock.ts";
 import type { DailyWindow } from "../../../jobs/daily_window.ts";
 import { isInterruption, PartialUploads } from "../../remote/partial_uploads.ts";
+import { RecorderWindow } from "./recorder_window.ts";
 import { discardUpload, isResumable } from "./abandoned_uploads.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
@@ -96,6 +98,7 @@ export class KeyCopier {
     maxSize: ARRIVALS_MAX,
     sizeCalculation: () => 1,
   });
+  readonly #window: RecorderWindow;
   #loading: Promise<void> | undefined;
   #probing: Promise<string | undefined> | undefined;
   #pausing: Promise<void> | undefined;
@@ -112,8 +115,20 @@ export class KeyCopier {
   constructor(context: TargetContext, saveProgress: () => Promise<void>) {
     this.#context = context;
     this.#saveProgress = saveProgress;
+    this.#window = new RecorderWindow(context);
     this.manifest = new PastManifest(context.progress.past, saveProgress);
     this.uploads = new PartialUploads(context.progress, saveProgress);
+  }
+
+  /** Whether the bucket drops unsent objects. */
+  get isRecorder(): boolean {
+    const { store, bucket } = this.#context;
+    return isRecorder(store.knownSettings(bucket));
+  }
+
+  /** Returns whether a recorder's key is being sent. */
+  isInFlight(key: string): boolean {
+    return this.#window.has(key);
   }
 
   /** Resolves when no outage is known. */
@@ -206,6 +221,9 @@ export class KeyCopier {
       // The key may change again during an outage, so the caller must read its entries again.
       const isOutdated = this.#pausing !== undefined && progress.past !== undefined;
       await this.#pausing;
+      using inFlight = this.isRecorder ? await this.#window.enter(dirty.key) : undefined;
+      // An outage may have begun while the key waited for its turn.
+      if (inFlight !== undefined && this.#pausing !== undefined) return "interrupted";
       if (signal.aborted || isOutdated) return "interrupted";
       const failed = progress.failures.find(({ key }) => key === dirty.key);
       // An update must not cancel a deletion that is still waiting for its retry.

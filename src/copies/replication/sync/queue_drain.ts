@@ -231,6 +231,8 @@ export class QueueDrain {
       this.#backoff.noteCopy(key, entries.at(-1), timers.elapsed());
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
+      // A recorder would count the object as unsent for as long as its entries are queued.
+      if (copier.isRecorder) await this.#removeFinished();
     });
     return true;
   }

@@ -20,7 +20,8 @@ import { BEING_COPIED, type CopyCheck, type CopyChecks } from "../../../jobs/cop
 import { isServerDown, RemoteError } from "../../remote/remote_error.ts";
 import type { BucketTarget, Destination } from "../targets/destination.ts";
 import { readVersions, toLocalKey } from "../format/local_keys.ts";
-import { failureOf, readQueue } from "../sync/lost_copies.ts";
+import { failureOf } from "../sync/lost_copies.ts";
+import { QueueSearch } from "./queue_search.ts";
 import {
   addFailures,
   type Failure,
@@ -41,6 +42,7 @@ const COPY_CHECK_PAUSE_MS = 30_000;
 export interface CopyGuardOptions
   extends Pick<SitesOptions, "store" | "targets" | "declared" | "isAlone" | "timers"> {
   readonly sites: Pick<Sites, "open">;
+  readonly isInFlight: (target: BucketTarget, key: string) => boolean;
 }
 
 const NOT_CONFIRMED = "its replication target did not confirm the copy";
@@ -56,7 +58,7 @@ export class CopyGuard implements CopyChecks {
   }
 
   async open(bucket: string): Promise<CopyCheck> {
-    const { store, targets, declared, isAlone } = this.#options;
+    const { store, targets, declared, isAlone, isInFlight } = this.#options;
     const servers = await listServerTargets(store);
     const found = await requireBucket(store, bucket);
     // The job gives a new bucket its server-wide targets only after some seconds.
@@ -69,11 +71,9 @@ export class CopyGuard implements CopyChecks {
     const configured = declared.filter((spec) => spec.bucket === bucket);
     const checks: TargetCheck[] = [];
     for (const target of targetsOf(found.settings).filter(isActive)) {
-      // A failure is stored before its entry leaves the queue, so the queue is read first.
-      const queued = await readQueue(store, bucket, target);
-      const progress = await loadProgress(store, bucket, target);
+      const isDown = (await loadProgress(store, bucket, target)).outage !== undefined;
       const isVersioned = holdsVersions(target) && found.versioning !== undefined;
-      const state = { queued, progress, isVersioned, pauses: this.#pauses };
+      const state = { isDown, isVersioned, pauses: this.#pauses };
       checks.push(new TargetCheck({ ...this.#options, bucket, target, ...state }));
     }
     return {
@@ -90,6 +90,10 @@ export class CopyGuard implements CopyChecks {
         }
         return undefined;
       },
+      isInFlight: (key) => checks.some(({ target }) => isInFlight({ bucket, target }, key)),
+      async forget(key) {
+        for (const { queue } of checks) await queue.forget(key);
+      },
       async [Symbol.asyncDispose]() {
         await allSettled(checks.map((check) => check[Symbol.asyncDispose]()));
       },
@@ -100,28 +104,32 @@ export class CopyGuard implements CopyChecks {
 interface TargetCheckOptions extends CopyGuardOptions, BucketTarget {
   /** Whether a key can have noncurrent versions on the target. */
   readonly isVersioned: boolean;
-  readonly queued: ReadonlyMap<string, unknown>;
-  readonly progress: Progress;
+  readonly isDown: boolean;
   readonly pauses: Map<string, number>;
 }
 
-class TargetCheck implements CopyCheck {
+class TargetCheck implements AsyncDisposable {
   readonly target: ReplicationTarget;
+  readonly queue: QueueSearch;
   readonly #options: TargetCheckOptions;
   readonly #opened = new DisposableStack();
   /** The copies that the target lacks, although the progress says that they were sent. */
   readonly #lost: Failure[] = [];
+  #progress: Promise<Progress> | undefined;
   #destination: Promise<Destination> | undefined;
 
   constructor(options: TargetCheckOptions) {
     this.#options = options;
     this.target = options.target;
+    this.queue = new QueueSearch(options.store, options);
   }
 
   async findHold(info: ObjectInfo): Promise<string | undefined> {
-    const { target, queued, progress } = this.#options;
+    const { store, bucket, target, isDown } = this.#options;
     // An existing copy is not enough for these keys, because the pending change may be a deletion.
-    if (queued.has(info.key)) return progress.outage === undefined ? BEING_COPIED : NOT_COPIED;
+    if (await this.queue.has(info.key)) return isDown ? NOT_COPIED : BEING_COPIED;
+    // A failure is stored before its entry leaves the queue, so the whole queue is read first.
+    const progress = await (this.#progress ??= loadProgress(store, bucket, target));
     if (progress.failures.some(({ key }) => key === info.key)) return "copying it has failed";
     let destination: Destination;
     try {
@@ -133,7 +141,7 @@ class TargetCheck implements CopyCheck {
       return isSent(info, target, progress) ? undefined : NOT_COPIED;
     }
     try {
-      return await this.#within(destination, this.#ask(destination, info));
+      return await this.#within(destination, this.#ask(destination, info, progress));
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
       return NOT_CONFIRMED;
@@ -170,8 +178,12 @@ class TargetCheck implements CopyCheck {
     });
   }
 
-  async #ask(destination: Destination, info: ObjectInfo): Promise<string | undefined> {
-    const { store, bucket, target, progress, isVersioned } = this.#options;
+  async #ask(
+    destination: Destination,
+    info: ObjectInfo,
+    progress: Progress,
+  ): Promise<string | undefined> {
+    const { store, bucket, target, isVersioned } = this.#options;
     const { key } = info;
     const versions = isVersioned ? await readVersions(store, info, true) : undefined;
     const copy = await destination.inspect(toLocalKey(info, versions), "record");

@@ -26,10 +26,12 @@ export interface BucketSpec {
 }
 
 const BUCKET_SYNTAX =
-  "NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly][:unverified]]";
+  "NAME[:public][:size=10G[:evict[:unused=14d|:drop-unsent]]][:dir=PATH[:readonly][:unverified]]";
 
 const SIZE_ERROR = "must have bucket sizes of at least 1M, such as size=64M or size=10G";
 const UNUSED_ERROR = "must have durations from 1s to 3650d, such as unused=14d";
+const UNUSED_RECORDER_ERROR =
+  "must not combine unused= with drop-unsent: use a lifecycle rule to limit the age of recordings";
 
 /** Matches the colons between options. The colon of a Windows drive belongs to its path. */
 const SEPARATOR = /(?<!dir=[A-Za-z]):|:(?![\\/])/;
@@ -54,6 +56,7 @@ function parseBucket(entry: string): BucketSpec {
     size,
     size && "evict",
     unused,
+    words.includes("evict") && "drop-unsent",
     dir,
     dir && "readonly",
     dir && "unverified",
@@ -68,10 +71,13 @@ function parseBucket(entry: string): BucketSpec {
   const whenFull = words.includes("evict") ? "evict" : "refuse";
   const isReadOnly = words.includes("readonly");
   if (isReadOnly && whenFull === "evict") throw new ValueError("must not evict a readonly bucket");
+  const dropsUnsent = words.includes("drop-unsent");
+  if (dropsUnsent && unused) throw new ValueError(UNUSED_RECORDER_ERROR);
   const quota = size && {
     bytes: parseOption(size, parseBytes, SIZE_ERROR),
     whenFull,
     ...(unused && { unusedMs: parseOption(unused, parseDurationMs, UNUSED_ERROR) }),
+    ...(dropsUnsent && { dropsUnsent }),
   } as const;
   const path = dir?.slice("dir=".length).replace(/%(2C|3A|20|25)/gi, decodeURIComponent);
   if (path !== undefined && isNewPathWith(OPTION_IN_PATH, path)) {
@@ -91,6 +97,9 @@ function explain(name: string, words: readonly string[]): string {
   if (/^(dir|size|unused)=/.test(name)) return " (options follow the name after a colon)";
   if (words.some((word) => word !== "readonly" && /^(ro$|read[-_ ]?only)/i.test(word))) {
     return " (write :readonly)";
+  }
+  if (words.includes("drop-unsent") && !words.includes("evict")) {
+    return " (drop-unsent needs a size and evict)";
   }
   const isPath = (word: string): boolean => !word.startsWith("dir=") && /[/\\]/.test(word);
   return [name, ...words].some(isPath) ? " (write a folder as NAME:dir=PATH)" : "";

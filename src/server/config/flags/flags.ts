@@ -229,7 +229,7 @@ const STORAGE_FLAGS = {
   },
   "buckets": {
     help:
-      `Buckets to create at startup, as a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]]. Anonymous clients can read a public bucket, unless it has its own policy. Every start resets each bucket's ACL. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly. With :unverified after those options, downloads from that folder are exempt from --verify-reads.`,
+      `Buckets to create at startup, as a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]]. Anonymous clients can read a public bucket, unless it has its own policy. Every start resets each bucket's ACL. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With :drop-unsent after evict, a single server also deletes the oldest objects that are not replicated yet, instead of refusing a write. With dir, a single server serves an existing folder, which it never changes with readonly. With :unverified after those options, downloads from that folder are exempt from --verify-reads.`,
     placeholder: "LIST",
     parse: parseBuckets,
   },

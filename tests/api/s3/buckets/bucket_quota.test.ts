@@ -349,3 +349,42 @@ Deno.test("the space that this server frees returns without a count", async () =
   assertEquals(await keys(server), ["c"]);
   await assertRoom(20);
 });
+
+Deno.test("a quota is a problem while it refuses writes, but not after one oversized upload", async () => {
+  await using limited = await open(100, "refuse");
+  const { server, quotas } = limited;
+  const send = server.as("admin");
+  const put = async (key: string, size: number) =>
+    (await send("PUT", `/bkt/${key}`, { body: "x".repeat(size) })).status;
+  const problems = () => quotas.listProblems().map(({ kind, subject }) => `${kind} ${subject}`);
+  assertEquals([await put("a", 60), await put("b", 200), await put("b", 50)], [200, 400, 400]);
+  assertEquals(problems(), []);
+  assertEquals([await put("b", 30), await put("c", 20)], [200, 400]);
+  assertEquals(problems(), ["quota-full bkt"]);
+  assertEquals([await put("small", 1), problems()], [200, ["quota-full bkt"]]);
+  await send("DELETE", "/bkt/b");
+  assertEquals(problems(), []);
+
+  assertEquals(await put("c", 20), 200);
+  for (let count = 0; count < 4; count++) assertEquals(await put("d", 200), 400);
+  assertEquals(problems(), ["quota-full bkt"]);
+  await limit(server, 1000, "refuse");
+  assertEquals(problems(), []);
+});
+
+Deno.test("DropUnsent is stored and shown, and needs a quota that evicts", async () => {
+  await using limited = await open(100, "evict");
+  const send = limited.server.as("admin");
+  const put = (rest: string) =>
+    send("PUT", "/bkt?quota", { body: `<Quota><StorageQuota>50</StorageQuota>${rest}</Quota>` });
+  const evict = "<WhenFull>evict</WhenFull>";
+  const drop = "<DropUnsent>true</DropUnsent>";
+  const unknown = `${evict}<DropUnsent>yes</DropUnsent>`;
+  for (const rest of [drop, `${evict}<UnusedSeconds>9</UnusedSeconds>${drop}`, unknown]) {
+    assertEquals((await put(rest)).code, "MalformedXML", rest);
+  }
+  const read = async () => texts((await send("GET", "/bkt?quota")).text, "DropUnsent");
+  assertEquals(await read(), []);
+  assertEquals([(await put(evict + drop)).status, await read()], [200, ["true"]]);
+  assertEquals([(await put(evict)).status, await read()], [200, []]);
+});

@@ -13,7 +13,11 @@ const ALGORITHMS = {
   "aws:kms": "All new objects, with a KMS key",
 };
 
-const WHEN_FULL = { refuse: "Reject writes", evict: "Evict the least recently used objects" };
+const WHEN_FULL = {
+  "refuse": "Reject writes",
+  "evict": "Evict the least recently used objects",
+  "drop-unsent": "Evict the oldest objects, even if they are not replicated yet",
+};
 
 const bytesOf = (root: Tree): number => Number(textIn(root, "StorageQuota"));
 const evicts = (root: Tree): boolean => bytesOf(root) > 0 && textIn(root, "WhenFull") === "evict";
@@ -26,7 +30,8 @@ export const QUOTA = formSetting({
   describe: (root) =>
     bytesOf(root) === 0
       ? "Off"
-      : formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : ""),
+      : formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : "") +
+        (textIn(root, "DropUnsent") === "true" ? ", even of unsent objects" : ""),
   render: ({ document, bind }, bucket) => ({
     children: (
       <>

@@ -1,0 +1,118 @@
+/**
+ * Counts the objects that a recorder has dropped before they were sent. The count is stored in a
+ * file of a fixed size that is overwritten in place, so saving it needs no free space.
+ */
+
+import { dirname } from "node:path";
+import type { Timers } from "../../base/async/timers.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { readJsonFile } from "../../base/disk/small_files.ts";
+import { DAY_MS } from "../../base/quantities.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+
+/** The size of one sector, which a disk writes atomically. */
+const FILE_BYTES = 512;
+/** The time without a drop after which a series of drops has ended. */
+const SERIES_GAP_MS = DAY_MS;
+
+export interface Drops {
+  readonly objects: number;
+  readonly bytes: number;
+  /** The latest series of drops, if there was one. */
+  readonly latest?: DropSeries;
+}
+
+export interface DropSeries {
+  readonly objects: number;
+  readonly bytes: number;
+  /** The range of the objects' modification times. */
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The time of the last drop. */
+  readonly droppedMs: number;
+}
+
+export interface DropCountOptions {
+  readonly dropsPath: string;
+  readonly timers: Timers;
+  readonly onCountFault: (error: unknown) => void;
+}
+
+export class DropCount {
+  readonly #options: DropCountOptions;
+  #drops: Drops;
+  /** The value in the file. It is undefined if there is no file yet. */
+  #saved: Drops | undefined;
+  /** The end of the latest series, by `Timers.elapsed`, which setting the clock does not move. */
+  #endMs: number;
+  #isFailing = false;
+
+  constructor(options: DropCountOptions) {
+    const { dropsPath, timers } = this.#options = options;
+    this.#saved = readJsonFile<Drops>(dropsPath);
+    this.#drops = this.#saved ?? { objects: 0, bytes: 0 };
+    const agoMs = Math.max(0, timers.now() - (this.#drops.latest?.droppedMs ?? -Infinity));
+    this.#endMs = timers.elapsed() - agoMs + SERIES_GAP_MS;
+  }
+
+  get drops(): Drops {
+    return this.#drops;
+  }
+
+  /** Whether the latest series of drops has not ended yet. */
+  get isRecent(): boolean {
+    return this.#options.timers.elapsed() < this.#endMs;
+  }
+
+  /**
+   * Counts the objects, and then runs `remove`, so that no crash can hide a loss. The count is
+   * taken back unless `remove` resolves to true. Calls must not overlap with each other or `save`.
+   */
+  async add(objects: readonly ObjectInfo[], remove: () => Promise<boolean>): Promise<boolean> {
+    const { timers } = this.#options;
+    const before = this.#drops;
+    const series = this.isRecent ? before.latest : undefined;
+    const bytes = objects.reduce((sum, { size }) => sum + size, 0);
+    const times = objects.map(({ modifiedMs }) => modifiedMs);
+    this.#drops = {
+      objects: before.objects + objects.length,
+      bytes: before.bytes + bytes,
+      latest: {
+        objects: (series?.objects ?? 0) + objects.length,
+        bytes: (series?.bytes ?? 0) + bytes,
+        fromMs: times.reduce((a, b) => Math.min(a, b), series?.fromMs ?? Infinity),
+        toMs: times.reduce((a, b) => Math.max(a, b), series?.toMs ?? -Infinity),
+        droppedMs: timers.now(),
+      },
+    };
+    await this.save();
+    let isRemoved = false;
+    try {
+      return isRemoved = await remove();
+    } finally {
+      if (isRemoved) this.#endMs = timers.elapsed() + SERIES_GAP_MS;
+      else this.#drops = before;
+      await this.save();
+    }
+  }
+
+  /** Stores the count unless the file has it. A failure is reported, and the next call retries. */
+  async save(): Promise<void> {
+    const { dropsPath, onCountFault } = this.#options;
+    const drops = this.#drops;
+    if (drops === this.#saved) return;
+    try {
+      diskFiles.makeDirectory(dirname(dropsPath), PRIVATE_FOLDER);
+      using file = await diskFiles.openWritable(dropsPath);
+      await file.write(new TextEncoder().encode(JSON.stringify(drops).padEnd(FILE_BYTES)));
+      await file.sync();
+      if (this.#saved === undefined) await diskFiles.sync(dirname(dropsPath));
+      this.#saved = drops;
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) onCountFault(error);
+      this.#isFailing = true;
+    }
+  }
+}

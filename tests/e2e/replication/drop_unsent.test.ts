@@ -1,0 +1,194 @@
+/** A bucket with `drop-unsent` keeps its newest files, and counts those that it could not send. */
+
+import * as s3 from "@aws-sdk/client-s3";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { statfsSync } from "node:fs";
+import { ObjectClient } from "../../support/clients/object_client.ts";
+import { HomeLine } from "../../support/copies/home_line.ts";
+import { openRemote, startZs3 } from "../../support/copies/remote_targets.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
+import { isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
+import { readMetric } from "../../support/programs/metric.ts";
+import { Program, runProgram } from "../../support/programs/program.ts";
+import { runInProcess } from "../../support/programs/run_in_process.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
+
+const KiB = 1024;
+const FULL = "XMinioAdminBucketQuotaExceeded";
+
+/** Starts a center, and a recorder whose default quota holds five files of the default size. */
+async function openRecorder({ size = "1M", options = "", dataDir = undefined } = {}) {
+  const stack = new AsyncDisposableStack();
+  dataDir ??= stack.use(await TempDir.make()).path;
+  const center = stack.use(await startZs3({ buckets: ["center"] }));
+  const line = stack.use(new HomeLine(center.url));
+  const remote = stack.use(openRemote(center, "center"));
+  const address = line.url.replace("//", `//${center.accessKey}:${center.secretKey}@`);
+  const flags = [
+    `--buckets=rec:size=${size}:evict:drop-unsent,other`,
+    `--replicate=rec=${address}/center${options}`,
+    "--threads=1",
+  ];
+  const box = {
+    line,
+    program: undefined,
+    client: undefined,
+    async start() {
+      box.program = stack.use(await Program.start({ dataDir, flags }));
+      box.client = stack.use(new ObjectClient(box.program, { maxAttempts: 1 }));
+    },
+    put: (key: string, bytes = 190 * KiB) => box.client.put("rec", key, new Uint8Array(bytes)),
+    async record(keys: Iterable<string>, bytes = undefined) {
+      for (const key of keys) assertEquals(await box.put(key, bytes), "ok", key);
+    },
+    keys: async () => (await box.client.list("rec")).join(""),
+    copies: async () => (await Array.fromAsync(remote.list(""), ({ key }) => key)).join(""),
+    dropped: () => readMetric(box.program, 'zs3_dropped_unsent_total{bucket="rec"}'),
+    port: () => `--port=${new URL(box.program.url).port}`,
+    /** Cuts the line, and writes a file, whose failed copy tells the server of the outage. */
+    async cutLine(key: string, bytes = undefined) {
+      await untilCopied(box.program.url);
+      line.conditions.isDown = true;
+      line.disconnect();
+      await box.record([key], bytes);
+      await box.untilOutage();
+    },
+    /** Waits until no file is in flight. */
+    untilOutage: () => until(() => /is interrupted/.test(box.program.stderr), "the outage"),
+    async mendLine() {
+      line.conditions.isDown = false;
+      await untilCopied(box.program.url);
+    },
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+  await box.start();
+  await untilCopied(box.program.url);
+  return box;
+}
+
+Deno.test("a recorder drops its oldest unsent files, after the sent ones, and counts them", async () => {
+  await using box = await openRecorder();
+  await box.record("zy");
+  await box.cutLine("x");
+  await box.record("wvut");
+  assertEquals([await box.keys(), await box.dropped()], ["tuvwx", 0]);
+
+  // A read does not save a file, and a write drops no more than it needs.
+  const head = (Key) => box.client.send(new s3.HeadObjectCommand({ Bucket: "rec", Key }));
+  const { LastModified } = await head("x");
+  await box.record("s");
+  assertEquals([await box.keys(), await box.dropped()], ["stuvw", 1]);
+  await box.record("r", 380 * KiB);
+  assertEquals([await box.keys(), await box.dropped()], ["rstu", 3]);
+  assertEquals(await box.put("huge", 1100 * KiB), FULL);
+
+  await box.program.stop("SIGKILL");
+  await box.start();
+  assertEquals([await box.keys(), await box.dropped()], ["rstu", 3]);
+  await box.untilOutage();
+  await box.record("q");
+  assertEquals([await box.keys(), await box.dropped()], ["qrst", 4]);
+  await box.mendLine();
+  assertEquals(await box.copies(), "qrstyz");
+
+  const { code, stdout } = await runProgram(["status", "--json", box.port()]);
+  const { recorders: [{ latest, ...totals }], problemDetails } = JSON.parse(stdout);
+  assertEquals(totals, { bucket: "rec", droppedObjects: 4, droppedBytes: 4 * 190 * KiB });
+  assertEquals(Math.floor(Date.parse(latest.from) / 1000) * 1000, LastModified.getTime());
+  assert(latest.to > latest.from);
+  assertEquals([code, problemDetails.map(({ kind }) => kind)], [1, ["unsent-dropped"]]);
+  assertEquals(
+    problemDetails[0].message,
+    `rec has dropped 4 unsent files of 778 kB, written from ${latest.from} to ${latest.to}`,
+  );
+
+  // A command that changes the size keeps the setting.
+  const resized = await runInProcess(["cache", "create", "rec", "--size=2M", box.port()]);
+  assertMatch(resized.output, /updated the cache rec: 2.1 MB\n.*drop-unsent/);
+});
+
+Deno.test("a dropped file keeps its earlier copy, even if deletions are replicated", async () => {
+  await using box = await openRecorder({ options: ";deletions" });
+  await box.record("a");
+  await box.cutLine("a");
+  await box.record("bcdef");
+  assertEquals([await box.keys(), await box.dropped()], ["bcdef", 1]);
+  await box.mendLine();
+  assertEquals(await box.copies(), "abcdef");
+});
+
+Deno.test("a recorder spares locked files and the file in flight, and drops none in vain", async () => {
+  await using box = await openRecorder();
+  const { client, line } = box;
+  const Bucket = "rec";
+  const VersioningConfiguration = { Status: "Enabled" };
+  await client.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
+  const ObjectLockConfiguration = { ObjectLockEnabled: "Enabled" };
+  await client.send(new s3.PutObjectLockConfigurationCommand({ Bucket, ObjectLockConfiguration }));
+  // The line stalls in the middle of the first upload.
+  line.conditions.faultOf = ({ method, url }) => {
+    if (method === "PUT" && url.pathname.endsWith("/a")) line.conditions.bytesPerSecond = 20 * KiB;
+  };
+  await box.record("a");
+  await until(() => line.conditions.bytesPerSecond !== Infinity, "the upload");
+  const Body = new Uint8Array(190 * KiB);
+  await client.send(
+    new s3.PutObjectCommand({ Bucket, Key: "b", Body, ObjectLockLegalHoldStatus: "ON" }),
+  );
+  await box.record("cdefgh");
+  assertEquals([await box.keys(), await box.dropped()], ["abfgh", 3]);
+  line.conditions.faultOf = () => undefined;
+  line.conditions.bytesPerSecond = Infinity;
+  await until(async () => (await box.copies()).includes("a"), "the spared file");
+
+  line.conditions.isDown = true;
+  await box.record("ijkl");
+  const before = [await box.keys(), await box.dropped()];
+  assertEquals(await box.put("m", 900 * KiB), FULL);
+  assertEquals([await box.keys(), await box.dropped()], before);
+});
+
+const ignore = !await isMountable("tmpfs");
+
+Deno.test(
+  "a runaway log costs a recorder only the room for its own writes",
+  { ignore },
+  async () => {
+    await using disk = await SmallDisk.mount("tmpfs", 128);
+    await using box = await openRecorder({ size: "1G", dataDir: `${disk.path}/data` });
+    const size = 1024 * KiB;
+    await box.cutLine("a", size);
+    await box.record("bcdefghijklmnop", size);
+    using log = await Deno.create(`${disk.path}/log`);
+    const fillDisk = async () => {
+      const { bavail, bsize } = statfsSync(disk.path);
+      await Deno.writeFile(
+        `${disk.path}/log`,
+        new Uint8Array(Math.max(0, bavail * bsize - 200 * KiB)),
+        { append: true },
+      )
+        .catch(() => {});
+    };
+    await fillDisk();
+    assertEquals(await box.client.put("other", "x", new Uint8Array(size)), "StorageFull");
+    assertEquals([await box.keys(), await box.dropped()], ["abcdefghijklmnop", 0]);
+
+    // While the log is quiet, each new file replaces one old file, apart from a small margin.
+    await box.record("qrstu", size);
+    assertEquals([await box.keys(), await box.dropped()], ["ghijklmnopqrstu", 6]);
+    for (const key of "vwx") {
+      await fillDisk();
+      await box.record(key, size);
+    }
+    const kept = await box.keys();
+    assert(kept.length >= 12 && "ghijklmnopqrstuvwx".endsWith(kept), kept);
+    await fillDisk();
+    await box.record("yz", 10 * KiB);
+
+    await box.program.stop("SIGKILL");
+    await log.truncate();
+    await box.start();
+    assertEquals((await box.keys()).length + await box.dropped(), 26);
+  },
+);
