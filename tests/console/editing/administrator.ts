@@ -34,6 +34,8 @@ export async function openAdministrator(browser, program, label: string) {
       for (const name of names) await operate(name);
     },
     fill: operate,
+    /** Needs no pointer, which would miss the entry if a banner or a button moved the list. */
+    select: (name) => operate(`Select ${name}`),
     async valueOf(name) {
       return await (await operate(name, false)).evaluate(({ value }) => value);
     },
