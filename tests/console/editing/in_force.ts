@@ -38,6 +38,7 @@ export async function testExclusions(step, user): Promise<void> {
       await sees(text);
     }
     await press("Delete");
+    await user.seesDialogs(0); // The dialog has the word "Deleted" too.
     await sees("Deleted");
     assertNotMatch(await user.text(), /Undo/);
     assertNotMatch(await user.read("/mixed?versions"), /lost/);
