@@ -15,6 +15,35 @@ const BUDGET_SCALE_MAX = 8;
 // Up to this budget, bodies get smaller buffers and no MD5 worker.
 export const TIGHT_BUDGET_BYTES = 256 * MiB;
 
+/**
+ * The shares of the usual budget for buffers whose number clients decide. Request bodies have
+ * `--max-body-memory`. The server's README says what happens when a share is used up.
+ */
+const SHARES = {
+  /** One chunk of each response that a thread is streaming. */
+  chunks: 4 * MiB,
+  /** The blocks that a cluster node holds for downloads. */
+  heldBlocks: 64 * MiB,
+  /** The blocks that a cluster node is reading or fetching for downloads. */
+  fetchedBlocks: 32 * MiB,
+  /** The buffers of the copies that read and write their bytes. */
+  copies: 64 * MiB,
+  /** The list pages that a thread is building. */
+  listings: 32 * MiB,
+  /** The large documents of a thread that clients have not read yet. */
+  replies: 32 * MiB,
+  /** The decompressors and batches of the tar archives that are being extracted. */
+  archives: 32 * MiB,
+  /** The events that subscribers have not read yet. */
+  events: 32 * MiB,
+  /** The lines that the clients of `mc admin trace` have not read yet. */
+  traces: 32 * MiB,
+  /** The states of copies that administrators are downloading, until they are verified. */
+  pastStates: 64 * MiB,
+  /** The responses that are being received from the SQS service. */
+  sqs: 32 * MiB,
+} as const;
+
 let budgetBytes: number = USUAL_BUDGET_BYTES;
 
 /** Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. */
@@ -62,6 +91,11 @@ export function setMemoryBudget(bytes: number): void {
 export function scaleToBudget(usual: number): number {
   const ratio = budgetBytes / USUAL_BUDGET_BYTES;
   return Math.ceil(usual * Math.max(BUDGET_SCALE_MIN, Math.min(ratio, BUDGET_SCALE_MAX)));
+}
+
+/** Returns the bytes of the actual budget that one kind of buffer may take. */
+export function memoryFor(use: keyof typeof SHARES): number {
+  return scaleToBudget(SHARES[use]);
 }
 
 /** Returns whether the budget is so small that saving memory takes priority over speed. */

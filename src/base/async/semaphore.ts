@@ -40,6 +40,11 @@ export class Semaphore {
     return this.#hold(amount);
   }
 
+  /** Works like `acquire`, but an amount that exceeds the total acquires the total. */
+  acquireUpTo(amount: number, signal?: AbortSignal): Promise<Disposable> {
+    return this.acquire(Math.min(amount, this.total), signal);
+  }
+
   /**
    * Acquires `amount` without waiting. Returns undefined if it is unavailable or other callers are
    * queued.

@@ -4,21 +4,34 @@
  */
 
 import { nextTurn } from "../async/concurrency.ts";
-import { KiB, MiB } from "../limits.ts";
-import { scaleToBudget } from "../memory.ts";
+import { systemTimers } from "../async/timers.ts";
+import { Turns } from "../async/turns.ts";
+import { ByteReader } from "../bytes.ts";
+import { KiB } from "../limits.ts";
+import { memoryFor } from "../memory.ts";
 
-const RESPONSE_CHUNKS_BYTES = 4 * MiB; // per thread: one chunk of each file that is being streamed
 export const RESPONSE_CHUNK_BYTES_MIN = 64 * KiB;
+/**
+ * The chunk of a source that takes turns, once a stream's share is under 4 KiB. `Deno.serve` holds
+ * two chunks of each stalled download. Files keep whole pieces, which they would read twice.
+ */
+const CROWDED_CHUNK_BYTES = 32 * KiB;
+const CROWDED_SHARE_BYTES = 4 * KiB;
 /** The largest chunk, which still stays in the CPU's cache until it is sent. */
 export const RESPONSE_CHUNK_BYTES_MAX = 256 * KiB;
 /** The largest body that is read to its end before its response begins. */
 const PRELOADED_BYTES_MAX = 128 * KiB;
 /** The chunks that `discardChunks` reads before it yields to the event loop. */
 const DISCARDED_CHUNKS_PER_TURN = 4;
+/** The most reads in progress among the sources that take turns, and the length of a turn. */
+export const READS_MAX = 32;
+const READ_TURN_MS = 500;
 
 /** A source of a known number of bytes. */
 export interface ChunkSource {
   readonly size: number;
+  /** Whether a read waits for other threads or nodes, so that hundreds could be in progress. */
+  readonly takesTurns?: boolean;
   /**
    * Reads into `buffer` and returns the number of bytes read, which is at least 1. `isPaced` means
    * that the reader waits for the event loop between chunks, so that a source may read
@@ -43,6 +56,7 @@ const readers = new WeakMap<object, ChunkReader>();
 /** Closes the source of a stream that was dropped without being cancelled. */
 const abandoned = new FinalizationRegistry<ChunkReader>((reader) => reader.close());
 let openReaders = 0;
+const reads = new Turns(READS_MAX, systemTimers, READ_TURN_MS);
 
 /** Streams `source`, and closes it when the stream ends, fails or is cancelled. */
 export function openChunkStream(source: ChunkSource): ReadableStream<Uint8Array<ArrayBuffer>> {
@@ -51,6 +65,29 @@ export function openChunkStream(source: ChunkSource): ReadableStream<Uint8Array<
   readers.set(stream, reader);
   abandoned.register(stream, reader);
   return stream;
+}
+
+/**
+ * Takes over a body that has not been read, for a source that transforms it. A chunk stream gives
+ * up its own source, so that no second buffer lies between the two. A read returns 0 at the end.
+ */
+export function takeSource(
+  body: ReadableStream<Uint8Array> | Uint8Array,
+): Pick<ChunkSource, "read" | "close"> {
+  const reader = body instanceof Uint8Array ? undefined : body.getReader();
+  const source = readers.get(body)?.detach();
+  if (source !== undefined) return source;
+  const bytes = new ByteReader(
+    reader ? { next: () => reader.read() } : [body as Uint8Array].values(),
+  );
+  return {
+    async read(buffer) {
+      const piece = await bytes.some(buffer.length) ?? [];
+      buffer.set(piece);
+      return piece.length;
+    },
+    close: () => void reader?.cancel().catch(() => {}),
+  };
 }
 
 /**
@@ -126,17 +163,36 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
     openReaders++;
   }
 
-  async preload(): Promise<void> {
+  preload(): Promise<void> {
+    return this.#inTurn(() => this.#preload());
+  }
+
+  pull(controller: ReadableStreamDefaultController<Uint8Array<ArrayBuffer>>): Promise<void> {
+    const spare = this.#takeSpare();
+    const isReady = this.#preloaded !== undefined || this.#left === 0;
+    const pull = () => this.#pull(controller, spare);
+    return isReady ? pull() : this.#inTurn(pull);
+  }
+
+  /** A reader that waits for its turn has no buffer yet. */
+  #inTurn(read: () => Promise<void>): Promise<void> {
+    if (!this.#source.takesTurns || openReaders <= READS_MAX) return read();
+    return reads.run(1, () => this.#isOpen ? read() : undefined);
+  }
+
+  async #preload(): Promise<void> {
     const size = this.#left <= PRELOADED_BYTES_MAX
       ? this.#left
-      : Math.min(this.#left, chunkBytes());
+      : Math.min(this.#left, chunkBytes(this.#source));
     const chunk = new Uint8Array(size);
     for (let at = 0; at < size;) at += await this.#read(chunk.subarray(at), true);
     this.#preloaded = chunk;
   }
 
-  async pull(controller: ReadableStreamDefaultController<Uint8Array<ArrayBuffer>>): Promise<void> {
-    const spare = this.#takeSpare();
+  async #pull(
+    controller: ReadableStreamDefaultController<Uint8Array<ArrayBuffer>>,
+    spare: ArrayBuffer | undefined,
+  ): Promise<void> {
     let chunk = this.#preloaded;
     this.#preloaded = undefined;
     if (chunk === undefined) {
@@ -144,7 +200,7 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
         this.close();
         return controller.close();
       }
-      const buffer = spare ?? new ArrayBuffer(Math.min(this.#left, chunkBytes()));
+      const buffer = spare ?? new ArrayBuffer(Math.min(this.#left, chunkBytes(this.#source)));
       const view = new Uint8Array(buffer, 0, Math.min(this.#left, buffer.byteLength));
       chunk = view.subarray(0, await this.#read(view, this.recycling === "free"));
     }
@@ -153,7 +209,7 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
   }
 
   async discard(pace?: (bytes: number) => Promise<void>): Promise<void> {
-    const buffer = new Uint8Array(Math.min(this.#left, chunkBytes()));
+    const buffer = new Uint8Array(Math.min(this.#left, chunkBytes(this.#source)));
     for (let reads = 1; this.#left > 0; reads++) {
       const count = await this.#source.read(buffer.subarray(0, this.#left), true);
       this.#left -= count;
@@ -169,10 +225,15 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
   }
 
   close(): void {
-    if (!this.#isOpen) return;
+    this.detach()?.close();
+  }
+
+  /** Ends this reader, and returns the source unless it has been closed. */
+  detach(): ChunkSource | undefined {
+    if (!this.#isOpen) return undefined;
     this.#isOpen = false;
     openReaders--;
-    this.#source.close();
+    return this.#source;
   }
 
   /** Closes the source at its end, or if it fails. */
@@ -199,7 +260,8 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
 }
 
 /** Returns a power of two that divides the thread's budget among its open streams. */
-function chunkBytes(): number {
-  const share = 2 ** Math.floor(Math.log2(scaleToBudget(RESPONSE_CHUNKS_BYTES) / openReaders));
+function chunkBytes({ takesTurns }: ChunkSource): number {
+  const share = 2 ** Math.floor(Math.log2(memoryFor("chunks") / openReaders));
+  if (takesTurns && share < CROWDED_SHARE_BYTES) return CROWDED_CHUNK_BYTES;
   return Math.max(RESPONSE_CHUNK_BYTES_MIN, Math.min(share, RESPONSE_CHUNK_BYTES_MAX));
 }

@@ -11,12 +11,11 @@
  * substitution is not detected: a chunk from an earlier attempt at the same part of the same
  * upload.
  *
- * WebCrypto is used because it runs off the main thread. For 100 MiB it took a third of the time of
- * node:crypto, and larger chunks were no faster. In alternating runs on a busy 2-core machine, a
- * 100 MiB PUT reached 0.6 to 0.9 of the unencrypted speed, and a GET 0.2. Unencrypted GETs bypass
- * JavaScript, and AES-GCM alone takes four times their CPU time.
+ * WebCrypto is used because it runs off the main thread, and takes a third of the time of
+ * node:crypto. Larger chunks are no faster.
  */
 
+import { Semaphore } from "../../base/async/semaphore.ts";
 import type { ByteRange } from "../object_store.ts";
 
 export const CHUNK_BYTES = 64 * 1024;
@@ -24,6 +23,9 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const CHUNK_EXTRA_BYTES = NONCE_BYTES + TAG_BYTES;
 export const TRAILER_BYTES = 384;
+
+/** Limits the chunks that this thread has in WebCrypto, which holds two more buffers for each. */
+const turns = new Semaphore(32);
 
 /** A part with its plaintext size. */
 export interface PlainPart {
@@ -53,7 +55,10 @@ export function encryptedSize(size: number): number {
  * Yields the chunks that a range overlaps, in order. For an empty object it yields the single empty
  * chunk, which authenticates that the object is empty.
  */
-export function* piecesOf(parts: Iterable<PlainPart>, range: ByteRange): Generator<Piece> {
+export function* piecesOf(
+  parts: Iterable<PlainPart>,
+  range: ByteRange,
+): Generator<Piece, undefined> {
   let plainAt = 0;
   let storedAt = 0;
   for (const { number, size } of parts) {
@@ -89,13 +94,15 @@ function chunkCount(size: number): number {
 type ChunkPosition = Pick<Piece, "part" | "index" | "isLast">;
 
 /**
- * Encrypts a chunk. The nonce and the tagged ciphertext are returned separately to avoid a copy.
+ * Encrypts a chunk, which must not change until the promise settles. The nonce and the tagged
+ * ciphertext are returned separately to avoid a copy.
  */
 export async function encryptChunk(
   key: CryptoKey,
   position: ChunkPosition,
   bytes: Uint8Array<ArrayBuffer>,
 ): Promise<[nonce: Uint8Array<ArrayBuffer>, encrypted: Uint8Array<ArrayBuffer>]> {
+  using _turn = turns.tryAcquire(1) ?? await turns.acquire(1);
   const iv = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
   const algorithm = { name: "AES-GCM", iv, additionalData: encodeAad(position) };
   return [iv, new Uint8Array(await crypto.subtle.encrypt(algorithm, key, bytes))];
@@ -107,6 +114,7 @@ export async function decryptChunk(
   position: ChunkPosition,
   stored: Uint8Array<ArrayBuffer>,
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
+  using _turn = turns.tryAcquire(1) ?? await turns.acquire(1);
   const iv = stored.subarray(0, NONCE_BYTES);
   const algorithm = { name: "AES-GCM", iv, additionalData: encodeAad(position) };
   try {

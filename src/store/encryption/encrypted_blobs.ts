@@ -5,6 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { invalidRequest } from "../../base/errors.ts";
+import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { digested } from "../rules/copy_plan.ts";
 import type { Blobs, BlobTarget, ReadPurpose } from "../blobs.ts";
 import { multipartEtag } from "../rules/multipart.ts";
@@ -231,16 +232,15 @@ export class EncryptedBlobs<Blob> {
     const key = await openObjectKey(encryption, customerKey, this.#masterKeys);
     const number = target.part?.number ?? ONLY_PART;
     const { sizeHint } = target;
-    let digest: BodyDigest | undefined;
-    const sealed = encryptBody(body, key, number, (plain) => {
-      digest = plain;
-      return encodeTrailer(encryption, { number, size: plain.size });
-    });
+    using plainMd5 = openBodyMd5(undefined, sizeHint);
+    let plainSize: number | undefined;
+    const trailer = (size: number) => encodeTrailer(encryption, { number, size: plainSize = size });
     const { blob, digest: { md5, size } } = await this.#blobs.write(
       { ...target, sizeHint: sizeHint === undefined ? undefined : encryptedSize(sizeHint) },
-      sealed,
+      encryptBody(body, key, number, trailer, plainMd5),
     );
-    if (digest === undefined) throw new Error("the body hasn't ended");
+    if (plainSize === undefined) throw new Error("the body hasn't ended");
+    const digest = { md5: await plainMd5.digest(), size: plainSize };
     // S3 uses the MD5 of the plaintext as the ETag only with SSE-S3.
     const etag = encryption.kind === "AES256" ? digest.md5 : md5;
     const bytes = { plain: { size: digest.size, etag }, stored: { size, etag: md5 } };
@@ -316,9 +316,14 @@ export function joinedRuns(parts: readonly PlainPart[]): Run[] {
   return runs;
 }
 
-export function partsOf({ size }: ObjectInfo, { bytes }: Encryption): PlainPart[] {
-  if (bytes?.parts === undefined) return [{ number: ONLY_PART, size }];
-  return bytes.parts.flatMap(([first, count, size]) =>
-    Array.from({ length: count }, (_, index) => ({ number: first + index, size }))
-  );
+/** Expands the runs lazily, because each reader of an object would hold up to 10,000 parts. */
+export function partsOf({ size }: ObjectInfo, { bytes }: Encryption): Iterable<PlainPart> {
+  const runs = bytes?.parts ?? [[ONLY_PART, 1, size]];
+  return {
+    *[Symbol.iterator]() {
+      for (const [first, count, size] of runs) {
+        for (let index = 0; index < count; index++) yield { number: first + index, size };
+      }
+    },
+  };
 }

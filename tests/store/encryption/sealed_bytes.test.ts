@@ -11,6 +11,9 @@ import {
 } from "../../../src/store/encryption/chunk_format.ts";
 import { encodeTrailer, findParts } from "../../../src/store/encryption/trailer.ts";
 import { DamagedBytes, decryptRange } from "../../../src/store/encryption/decrypt_range.ts";
+import { openBodyMd5 } from "../../../src/base/hashes/body_md5.ts";
+import { openChunkStream, preloadBody, READS_MAX } from "../../../src/base/http/chunk_stream.ts";
+import { forEachChunk } from "../../../src/store/hashed_body.ts";
 import type { ByteRange } from "../../../src/store/object_store.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 
@@ -44,6 +47,60 @@ for (const size of [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHU
     }
   });
 }
+
+Deno.test("the sizes in which a body arrives do not change what is stored", async () => {
+  for (const size of [9 * CHUNK_BYTES, 9 * CHUNK_BYTES + 1]) {
+    const bytes = patternBytes(size);
+    for (const step of [CHUNK_BYTES, CHUNK_BYTES + 1, 4 * CHUNK_BYTES, size]) {
+      const stored = await seal(bytes, 1, key, step);
+      assertSame(await read([{ number: 1, size }], { start: 0, end: size - 1 }, stored), bytes);
+    }
+  }
+});
+
+Deno.test("a range is complete if the first read ends inside a chunk", async () => {
+  const size = 7 * CHUNK_BYTES;
+  const bytes = patternBytes(size);
+  const stream = open([{ number: 1, size }], { start: 100, end: size - 1 }, await seal(bytes));
+  const body = await preloadBody(stream, size - 100);
+  assertSame(await new Response(body).bytes(), bytes.subarray(100));
+});
+
+Deno.test("stalled readers hold no bytes that they were not sent, and read in turns", async () => {
+  const size = 20 * CHUNK_BYTES;
+  const bytes = patternBytes(size);
+  const stored = await seal(bytes);
+  const reads = { now: 0, most: 0 };
+  const clients = Array.from({ length: 3 * READS_MAX }, () => {
+    const client = { storedAt: 0, reader: undefined };
+    const source = {
+      size: stored.length - TRAILER_BYTES,
+      async read(buffer) {
+        reads.most = Math.max(reads.most, ++reads.now);
+        await Promise.resolve();
+        reads.now--;
+        buffer.set(stored.subarray(client.storedAt, client.storedAt += buffer.length));
+        return buffer.length;
+      },
+      close() {},
+    };
+    const whole = { start: 0, end: size - 1 };
+    client.reader = decryptRange(
+      object([{ number: 1, size }]),
+      whole,
+      () => openChunkStream(source),
+    )
+      .getReader();
+    return client;
+  });
+  await Promise.all(clients.map(async (client) => {
+    const { value } = await client.reader.read();
+    assertEquals([value.length, client.storedAt], [CHUNK_BYTES, CHUNK_BYTES + CHUNK_EXTRA]);
+  }));
+  assertEquals(reads.most, READS_MAX);
+  assertSame(await read([{ number: 1, size }], { start: 0, end: size - 1 }, stored), bytes);
+  for (const { reader } of clients) await reader.cancel();
+});
 
 Deno.test("ranges can span parts with any part numbers", async () => {
   const sizes = [CHUNK_BYTES, CHUNK_BYTES + 5, 10, 0];
@@ -169,18 +226,29 @@ function newKey(): Promise<CryptoKey> {
 }
 
 /** Encrypts the bytes, fed in pieces that are not aligned with chunks. */
-async function seal(bytes: Uint8Array, part = 1, sealing = key): Promise<Uint8Array<ArrayBuffer>> {
+async function seal(
+  bytes: Uint8Array,
+  part = 1,
+  sealing = key,
+  step = 50_000,
+): Promise<Uint8Array<ArrayBuffer>> {
   async function* pieces() {
-    for (let at = 0; at < bytes.length; at += 50_000) {
-      yield await Promise.resolve(bytes.subarray(at, at + 50_000));
+    for (let at = 0; at < bytes.length; at += step) {
+      yield await Promise.resolve(bytes.subarray(at, at + step));
     }
   }
-  const sealed = encryptBody(pieces(), sealing, part, (digest) => {
-    assertEquals(digest, { md5: md5(bytes), size: bytes.length });
-    return encodeTrailer(OBJECT_KEY, { number: part, size: digest.size });
-  });
+  using hash = openBodyMd5(undefined, undefined);
+  const sealed = encryptBody(pieces(), sealing, part, (size) => {
+    assertEquals(size, bytes.length);
+    return encodeTrailer(OBJECT_KEY, { number: part, size });
+  }, hash);
   const chunks: Uint8Array[] = [];
-  for await (const chunk of sealed) chunks.push(chunk.slice());
+  await forEachChunk(
+    sealed,
+    (chunk) => Promise.resolve(void chunks.push(chunk.slice())),
+    () => true,
+  );
+  assertEquals(await hash.digest(), md5(bytes));
   return concat(chunks);
 }
 

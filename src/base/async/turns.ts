@@ -1,0 +1,27 @@
+import { Semaphore } from "./semaphore.ts";
+import { type Timers, waitAtMost } from "./timers.ts";
+
+/**
+ * Limits the total weight of concurrent work, in FIFO order. Work that takes longer than `turnMs`
+ * continues but stops counting, so that a hanging disk or peer delays only the work that needs it.
+ */
+export class Turns {
+  readonly #semaphore: Semaphore;
+  readonly #timers: Timers;
+  readonly #turnMs: number;
+
+  constructor(total: number, timers: Timers, turnMs: number) {
+    this.#semaphore = new Semaphore(Math.ceil(total));
+    this.#timers = timers;
+    this.#turnMs = turnMs;
+  }
+
+  /** Runs the work in its turn. Work that outweighs the total runs alone. */
+  async run<T>(weight: number, work: () => T | Promise<T>): Promise<T> {
+    const turn = await this.#semaphore.acquireUpTo(weight);
+    const running = Promise.try(work);
+    const release = (): void => turn[Symbol.dispose]();
+    waitAtMost(this.#timers, this.#turnMs, running).then(release, release);
+    return await running;
+  }
+}
