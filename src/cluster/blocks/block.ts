@@ -10,12 +10,20 @@ const HASH_BYTES = 32;
 const ENTRY_BYTES = HASH_BYTES + 4;
 const FILE_CHECK_CONCURRENCY = 16;
 const LISTING_HASHES_MIN = 100; // the size from which `findHeld` lists the store
+const SHARED_BLOCKS_MIN = 256; // a shorter list takes less memory than its reader's connection
+const SHARED_LISTS_MAX = 64;
 export const RECORD_INLINE_BYTES_MAX = 4 * KiB; // an object up to this size is stored in its record
 
 /** A piece of an object's bytes, stored under the hex BLAKE3-256 of its content. */
 export interface BlockRef {
   readonly hash: string;
   readonly size: number;
+}
+
+/** The bytes of a block from `start` up to `end`, which is excluded. */
+export interface BlockSpan {
+  readonly start: number;
+  readonly end: number;
 }
 
 /** The blocks on this node's disk, each stored as `.cas/ab/<hash>.blob`. */
@@ -25,6 +33,8 @@ export interface BlockStore extends AsyncDisposable {
    * deleted and counted as damaged. The caller owns the buffer, and may free it.
    */
   read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined>;
+  /** Returns unverified bytes of the block, which may be too few, or undefined if it is absent. */
+  readSpan?(hash: string, span: BlockSpan): Promise<Uint8Array<ArrayBuffer> | undefined>;
   /**
    * Stores the block and resolves when it is durable. The caller must not modify `bytes` until
    * then. An existing copy is compared first, and replaced if it is corrupt.
@@ -123,9 +133,26 @@ export function packBlocks(blocks: readonly BlockRef[]): Buffer | null {
   return packed;
 }
 
-export function unpackBlocks(bytes: Uint8Array | null): BlockRef[] {
+/** The long lists that were unpacked last, oldest first, and the bytes of each. */
+const recentLists: WeakRef<readonly BlockRef[]>[] = [];
+const packedLists = new WeakMap<readonly BlockRef[], Uint8Array>();
+
+/** Returns the same list for the same long input, so that the readers of an object share it. */
+export function unpackBlocks(bytes: Uint8Array | null): readonly BlockRef[] {
   if (bytes === null) return [];
   const packed = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  if (packed.length < SHARED_BLOCKS_MIN * ENTRY_BYTES) return decodeBlocks(packed);
+  for (const recent of recentLists) {
+    const list = recent.deref();
+    if (list && packed.equals(packedLists.get(list) ?? new Uint8Array())) return list;
+  }
+  const list = decodeBlocks(packed);
+  packedLists.set(list, new Uint8Array(packed));
+  if (recentLists.push(new WeakRef(list)) > SHARED_LISTS_MAX) recentLists.shift();
+  return list;
+}
+
+function decodeBlocks(packed: Buffer): BlockRef[] {
   return Array.from({ length: packed.length / ENTRY_BYTES }, (_, index) => {
     const at = index * ENTRY_BYTES;
     return {

@@ -8,7 +8,11 @@ Deno.test("a slow download leases its blocks, and a fast one does not", async ()
     fetch: () => Promise.resolve(new Uint8Array(1)),
     renew: (hashes) => (leases.push([time.nowMs, hashes.length]), Promise.resolve([])),
   };
-  const intake = { exchange, leaseMs: 400, timers: { elapsed: () => time.nowMs } };
+  const intake = {
+    exchange,
+    leaseMs: 400,
+    timers: { elapsed: () => time.nowMs, after: () => () => {} },
+  };
   const blobs = new BlockBlobs({ exchange, intake });
   const blocks = Array.from("abcdefgh", (hash) => ({ hash, size: 1 }));
   for (const stepMs of [10, 50]) {

@@ -121,6 +121,20 @@ Deno.test("blocks: a hung holder delays a read only by the hedging delay", async
   assert(bench.loop.nowMs - start <= BLOCK_HEDGE_MS + 100, `${bench.loop.nowMs - start} ms`);
 });
 
+Deno.test("blocks: a span comes from a holder, also from one that sends the whole block", async () => {
+  const bench = new Bench(2);
+  const bytes = Uint8Array.from({ length: 200 }, (_, index) => index);
+  const hash = blake3Hex(bytes);
+  const fetch = () => bench.drive(bench.node(0).exchange.fetchSpan(hash, { start: 5, end: 9 }));
+  assertEquals(await fetch(), undefined);
+  const { blocks } = bench.node(1);
+  await bench.drive(blocks.write(hash, bytes));
+  assertEquals(await fetch(), bytes.slice(5, 9));
+  blocks.readSpan = (_hash, { start, end }) => Promise.resolve(bytes.slice(start, end));
+  assertEquals(await fetch(), bytes.slice(5, 9));
+  assertEquals(bench.node(1).counters.all()["blocks_sent"], 1);
+});
+
 Deno.test("blocks: concurrent reads of one block share a fetch", async () => {
   const bench = new Bench(2);
   await bench.drive(bench.node(1).blocks.write(HASH, BYTES));

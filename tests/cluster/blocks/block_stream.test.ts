@@ -1,10 +1,85 @@
 /** Tests the streaming of byte ranges from a list of blocks. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { concat } from "@std/bytes/concat";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { piecesOf, readBlocks } from "../../../src/cluster/blocks/blobs/block_stream.ts";
-import type { BlockRef } from "../../../src/cluster/blocks/block.ts";
+import { type BlockRef, packBlocks, unpackBlocks } from "../../../src/cluster/blocks/block.ts";
+import { BlockMemory, OpenBlock } from "../../../src/cluster/blocks/blobs/open_blocks.ts";
+import { MiB } from "../../../src/base/limits.ts";
+import { memoryFor } from "../../../src/base/memory.ts";
+import { md5, patternBytes } from "../../support/bytes.ts";
 import { withSeed } from "../../support/seed.ts";
+import { StepTimers } from "../../support/step_timers.ts";
+
+function stream(blocks, fetcher, range?, memory = new BlockMemory(new StepTimers())) {
+  return readBlocks(blocks, (block) => new OpenBlock(block, fetcher, memory), memory, range);
+}
+
+/** Opens readers of two blocks under a budget of 4 MiB, and lets each one read a chunk. */
+async function stallReaders(count: number, alterSpan = (bytes) => bytes) {
+  const whole = patternBytes(2 * MiB);
+  const blocks = [0, 1].map((index) => ({ hash: String(index), size: MiB }));
+  const bytesOf = (hash, start, end) => whole.slice(hash * MiB + start, hash * MiB + end);
+  const fetched = [];
+  const fetcher = {
+    fetch: ({ hash }) => Promise.resolve(fetched[fetched.length] = bytesOf(hash, 0, MiB)),
+    fetchSpan: (hash, { start, end }) => Promise.resolve(alterSpan(bytesOf(hash, start, end))),
+  };
+  const memory = new BlockMemory(new StepTimers(), 4 * MiB);
+  const open = () => stream(blocks, fetcher, { start: 5, end: 2 * MiB - 1 }, memory).values();
+  const readers = Array.from({ length: count }, open);
+  const firsts = await Promise.all(readers.map((reader) => reader.next()));
+  const check = (chunks) => assertEquals(md5(concat(chunks)), md5(whole.subarray(5)));
+  return {
+    fetched,
+    heldBytes: () => fetched.reduce((sum, { length }) => sum + length, 0),
+    overtake: async () => check(await Array.fromAsync(open())),
+    async finish() {
+      for (const [index, reader] of readers.entries()) {
+        check([firsts[index].value, ...await Array.fromAsync(reader)]);
+      }
+    },
+  };
+}
+
+Deno.test("stream: stalled readers stay in the budget, keep nobody out, and can continue", async () => {
+  const { fetched, heldBytes, overtake, finish } = await stallReaders(12);
+  assertEquals(heldBytes(), 4 * MiB);
+  await overtake();
+  await finish();
+  // No block was fetched a second time, and all were freed.
+  assertEquals([fetched.length, heldBytes()], [2 * 13, 0]);
+});
+
+Deno.test("stream: a damaged, short or missing piece of an evicted block is never sent", async () => {
+  const flip = (bytes) => (bytes[bytes.length - 1] ^= 1, bytes);
+  for (const alter of [flip, (bytes) => bytes.subarray(0, 16_384), () => undefined]) {
+    const { fetched, finish } = await stallReaders(6, alter);
+    await finish();
+    assert(fetched.length > 2 * 6);
+  }
+});
+
+Deno.test("stream: fetches take turns, and hanging ones lose theirs", async () => {
+  const timers = new StepTimers();
+  const memory = new BlockMemory(timers);
+  let fetches = 0;
+  const fetcher = { fetch: () => (fetches++, new Promise(() => {})) };
+  const turns = memoryFor("fetchedBlocks") / MiB;
+  for (let n = 0; n <= turns; n++) new OpenBlock({ hash: "a", size: MiB }, fetcher, memory).load();
+  await timers.pass(1);
+  assertEquals(fetches, turns);
+  await timers.pass(10_000);
+  assertEquals(fetches, turns + 1);
+});
+
+Deno.test("the readers of a large object share its list of blocks", () => {
+  const listOf = (size) => Array.from({ length: 300 }, () => ({ hash: "ab".repeat(32), size }));
+  const [first, other, second] = [1, 2, 1].map((size) => unpackBlocks(packBlocks(listOf(size))));
+  assert(first === second);
+  assertEquals([first, other], [listOf(1), listOf(2)]);
+});
 
 Deno.test("stream: a range returns exactly its bytes and fetches only its blocks", async () => {
   await withSeed(import.meta.url, async (random) => {
@@ -21,9 +96,9 @@ Deno.test("stream: a range returns exactly its bytes and fetches only its blocks
         return Promise.resolve(Uint8Array.from(contents[Number(hash)] ?? []));
       };
       const got: number[] = [];
-      for await (const chunk of readBlocks(blocks, { fetch }, { start, end })) got.push(...chunk);
+      for await (const chunk of stream(blocks, { fetch }, { start, end })) got.push(...chunk);
       assertEquals(got, whole.slice(start, end + 1));
-      assertEquals(fetched, piecesOf(blocks, { start, end }).map(({ block }) => block.hash));
+      assertEquals(fetched, [...piecesOf(blocks, { start, end })].map(({ block }) => block.hash));
     }
   });
 });
@@ -31,9 +106,10 @@ Deno.test("stream: a range returns exactly its bytes and fetches only its blocks
 Deno.test("stream: at most two blocks are buffered", async () => {
   const blocks = Array.from({ length: 10 }, (_, i) => ({ hash: String(i), size: 1 }));
   let fetched = 0;
-  const stream = readBlocks(blocks, { fetch: () => Promise.resolve(Uint8Array.of(fetched++)) });
-  const reader = stream.getReader();
+  const body = stream(blocks, { fetch: () => Promise.resolve(Uint8Array.of(fetched++)) });
+  const reader = body.getReader();
   await reader.read();
+  await nextTurn();
   assertEquals(fetched, 2);
   await reader.cancel();
   assertEquals(fetched, 2);
@@ -44,18 +120,20 @@ Deno.test("stream: an unavailable block errors the stream without an unhandled r
   const fetch = ({ hash }: BlockRef) =>
     hash === "a" ? Promise.resolve(Uint8Array.of(1)) : Promise.reject(new Error("gone"));
   const read = async () => {
-    for await (const _ of readBlocks(blocks, { fetch }));
+    for await (const _ of stream(blocks, { fetch }));
   };
   await assertRejects(read, Error, "gone");
   // The reader cancels before the error reaches it.
-  await readBlocks(blocks.slice(1), { fetch }).cancel();
+  const reader = stream(blocks, { fetch }).getReader();
+  await reader.read();
+  await reader.cancel();
 });
 
 Deno.test("stream: the blocks are freed, and the delivered chunks are not", async () => {
   const blocks = [1, 2, 3].map((n) => ({ hash: String(n), size: 2 }));
   const buffers = blocks.map(({ hash }) => new Uint8Array(2).fill(Number(hash)));
   const fetch = ({ hash }: BlockRef) => Promise.resolve(buffers[Number(hash) - 1]);
-  const chunks = await Array.fromAsync(readBlocks(blocks, { fetch }, { start: 1, end: 4 }));
+  const chunks = await Array.fromAsync(stream(blocks, { fetch }, { start: 1, end: 4 }));
   assertEquals(chunks.flatMap((chunk) => [...chunk]), [1, 2, 2, 3]);
   assert(buffers.every(({ buffer }) => buffer.detached));
 });
@@ -65,20 +143,20 @@ Deno.test("stream: a block that arrives after a cancellation is freed, and is th
     const blocks = [{ hash: "a", size: 1 }, { hash: "b", size: 1 }];
     const arrival = Promise.withResolvers();
     let fetches = 0;
-    const reader = readBlocks(blocks, { fetch: () => (fetches++, arrival.promise) }).getReader();
+    const reader = stream(blocks, { fetch: () => (fetches++, arrival.promise) }).getReader();
     if (isReading) reader.read();
     await nextTurn();
     await reader.cancel();
     const bytes = Uint8Array.of(1);
     arrival.resolve(bytes);
     await nextTurn();
-    assertEquals([bytes.buffer.detached, fetches], [true, 1]);
+    assertEquals([bytes.buffer.detached, fetches], isReading ? [true, 1] : [false, 0]);
   }
 });
 
 Deno.test("stream: a block that is shorter than its record errors the stream", async () => {
-  const stream = readBlocks([{ hash: "a", size: 2 }], {
+  const body = stream([{ hash: "a", size: 2 }], {
     fetch: () => Promise.resolve(Uint8Array.of(1)),
   });
-  await assertRejects(() => Array.fromAsync(stream), Error, "shorter than recorded");
+  await assertRejects(() => Array.fromAsync(body), Error, "shorter than recorded");
 });

@@ -139,6 +139,14 @@ Deno.test("a disk is added without moving blocks, and is filled by its free spac
   }
 });
 
+Deno.test("a span of a block is read from whichever disk has it", async () => {
+  await using node = await Node.make("data", "a");
+  await node.writeAll();
+  const spans = HASHES.map((hash) => node.blocks.readSpan(hash, { start: 2, end: 7 }));
+  assertEquals(await Promise.all(spans), BLOCKS.map((bytes) => bytes.slice(2, 7)));
+  assertEquals(await node.blocks.readSpan(blake3Hex("absent"), { start: 0, end: 1 }), undefined);
+});
+
 Deno.test("inspecting idle disks writes nothing", async () => {
   await using node = await Node.make("data", "a");
   const folders = ["data/.tmp", "data/.cas", "a/.tmp", "a/.cas"].map((name) => node.path(name));

@@ -3,24 +3,25 @@
  * larger one is split into blocks, which are placed on the nodes closest to their hashes.
  */
 
-import { freeBytes } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Blobs, BlobTarget, ReadPurpose } from "../../../store/blobs.ts";
 import { ObjectDamaged } from "../../../store/damaged_objects.ts";
-import { hashBytes } from "../../../store/hashed_body.ts";
+import { hashBytes, READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
 import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
 import { ignoreUnavailable } from "../../members/unavailable.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { blockBytesFor, countBlocksToMerge } from "./block_sizes.ts";
-import { readBlocks, readFetchedBlock } from "./block_stream.ts";
+import { readBlocks } from "./block_stream.ts";
 import { type BlockBlob, type BodyIntakeOptions, renewAll, storeBody } from "./body_intake.ts";
+import { BlockMemory, type Fetcher, OpenBlock } from "./open_blocks.ts";
+import type { BlockRef } from "../block.ts";
 
 export type { BlockBlob };
 
 export interface BlockBlobsOptions {
-  readonly exchange: Pick<BlockExchange, "fetch" | "requireStored">;
+  readonly exchange: Fetcher & Pick<BlockExchange, "requireStored">;
   readonly intake: BodyIntakeOptions;
   /** Fails fast before the body is read, by throwing the error that the write would throw now. */
   readonly prepare: (target: BlobTarget) => Promise<void>;
@@ -30,9 +31,11 @@ export interface BlockBlobsOptions {
 
 export class BlockBlobs implements Blobs<BlockBlob> {
   readonly #options: BlockBlobsOptions;
+  readonly #memory: BlockMemory;
 
   constructor(options: BlockBlobsOptions) {
     this.#options = options;
+    this.#memory = new BlockMemory(options.intake.timers);
   }
 
   async write(target: BlobTarget, body: Body): Promise<{ blob: BlockBlob; digest: BodyDigest }> {
@@ -59,7 +62,8 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     await exchange.requireStored(blocks);
     const heldSince = Math.min(...parts.map((part) => part.heldSince));
     if (mergeCount === 0) return { blocks, inline: undefined, heldSince };
-    const body = readBlocks(blocks.slice(0, mergeCount), exchange);
+    const open = (block: BlockRef) => new OpenBlock(block, exchange, this.#memory);
+    const body = readBlocks(blocks.slice(0, mergeCount), open, this.#memory);
     const options = { ...intake, inlineBytes: 0 };
     const { blob: merged } = await storeBody(body, undefined, options, LIMITS.blockBytesMax);
     return {
@@ -76,8 +80,11 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     const openedMs = this.#options.intake.timers.elapsed();
     if (mustVerify) this.requireSound(info, blob);
     const [first] = blocks;
-    if (inline !== undefined || first === undefined) {
-      const whole = inline ?? new Uint8Array();
+    const only = blocks.length === 1 ? first : undefined;
+    if (
+      inline !== undefined || first === undefined || (only && only.size <= READ_WHOLE_BYTES_MAX)
+    ) {
+      const whole = inline ?? (only ? await exchange.fetch(only) : new Uint8Array());
       return {
         info,
         isVerified: true,
@@ -85,22 +92,21 @@ export class BlockBlobs implements Blobs<BlockBlob> {
         [Symbol.dispose]: () => {},
       };
     }
+    const fetcher = mustVerify ? exchange : this.#leasing(blob, openedMs);
     // A single-block object is fetched before the response starts, so that an unavailable block
-    // causes an error response instead of a truncated body. `body` takes over the buffer.
-    let fetched = blocks.length === 1 ? await exchange.fetch(first) : undefined;
+    // causes an error response instead of a truncated body. `body` takes over the block.
+    let fetched = only && new OpenBlock(only, fetcher, this.#memory);
+    await fetched?.load();
+    const open = (block: BlockRef): OpenBlock => {
+      const opened = fetched ?? new OpenBlock(block, fetcher, this.#memory);
+      fetched = undefined;
+      return opened;
+    };
     return {
       info,
-      isVerified: fetched !== undefined,
-      body: (range) => {
-        const bytes = fetched;
-        fetched = undefined;
-        if (bytes !== undefined) return readFetchedBlock(first, bytes, range);
-        return readBlocks(blocks, mustVerify ? exchange : this.#leasing(blob, openedMs), range);
-      },
-      [Symbol.dispose]: () => {
-        if (fetched !== undefined) freeBytes(fetched);
-        fetched = undefined;
-      },
+      isVerified: only !== undefined,
+      body: (range) => readBlocks(blocks, open, this.#memory, range),
+      [Symbol.dispose]: () => fetched?.[Symbol.dispose](),
     };
   }
 
@@ -126,18 +132,18 @@ export class BlockBlobs implements Blobs<BlockBlob> {
    * Returns a fetcher that leases the blocks of a slow download, so that they outlast the grace
    * period if the object is deleted or evicted in the meantime.
    */
-  #leasing(blob: BlockBlob, openedMs: number): Pick<BlockExchange, "fetch"> {
+  #leasing(blob: BlockBlob, openedMs: number): Fetcher {
     const { exchange, intake } = this.#options;
     let renewedMs = openedMs;
+    const renewIfDue = async (): Promise<void> => {
+      const nowMs = intake.timers.elapsed();
+      if (nowMs - renewedMs < intake.leaseMs / 4) return;
+      renewedMs = nowMs;
+      await renewAll(intake.exchange, blob.blocks).catch(ignoreUnavailable);
+    };
     return {
-      fetch: async (...args) => {
-        const nowMs = intake.timers.elapsed();
-        if (nowMs - renewedMs >= intake.leaseMs / 4) {
-          renewedMs = nowMs;
-          await renewAll(intake.exchange, blob.blocks).catch(ignoreUnavailable);
-        }
-        return await exchange.fetch(...args);
-      },
+      fetch: (block) => renewIfDue().then(() => exchange.fetch(block)),
+      fetchSpan: (hash, span) => renewIfDue().then(() => exchange.fetchSpan?.(hash, span)),
     };
   }
 }

@@ -1,115 +1,90 @@
-/** Streams a list of blocks, or a byte range of them, with at most two blocks in memory. */
+/** Streams a list of blocks, or a byte range of them. */
 
-import { freeBytes } from "../../../base/bytes.ts";
 import { type ChunkSource, openChunkStream } from "../../../base/http/chunk_stream.ts";
-import { READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 import type { ByteRange } from "../../../store/object_store.ts";
-import type { BlockRef } from "../block.ts";
-import type { BlockExchange } from "../exchange/block_exchange.ts";
+import type { BlockRef, BlockSpan } from "../block.ts";
+import type { BlockMemory, OpenBlock } from "./open_blocks.ts";
 
 /** The part of a block that lies within the requested range. */
-interface Piece {
+interface Piece extends BlockSpan {
   readonly block: BlockRef;
-  readonly start: number;
-  readonly end: number;
 }
 
-type Bytes = Uint8Array<ArrayBuffer>;
-type Fetcher = Pick<BlockExchange, "fetch">;
-
 /**
- * Streams the blocks that overlap the range, and prefetches the next block while the current one is
- * sent. The stream errors if a block is unavailable. It owns the buffers that `fetcher` returns,
- * and frees each one after copying it, so no reader ever holds a view of a block.
+ * Streams the blocks that overlap the range, and disposes of each result of `open`. It prefetches
+ * the next block while the current one is sent, unless there are too many readers. The stream
+ * errors if a block is unavailable.
  */
 export function readBlocks(
   blocks: readonly BlockRef[],
-  fetcher: Fetcher,
+  open: (block: BlockRef) => OpenBlock,
+  memory: BlockMemory,
   range?: ByteRange,
-): ReadableStream<Bytes> {
-  return openChunkStream(new BlockSource(piecesOf(blocks, range), fetcher));
-}
-
-/** Returns a range of a block that has been fetched already, and takes ownership of its buffer. */
-export function readFetchedBlock(
-  block: BlockRef,
-  bytes: Bytes,
-  range?: ByteRange,
-): ReadableStream<Bytes> | Bytes {
-  const wanted = range === undefined ? bytes : bytes.subarray(range.start, range.end + 1);
-  if (wanted.length > READ_WHOLE_BYTES_MAX) {
-    return readBlocks([block], { fetch: () => Promise.resolve(bytes) }, range);
-  }
-  if (bytes.length <= READ_WHOLE_BYTES_MAX) return wanted;
-  const copy = new Uint8Array(wanted);
-  freeBytes(bytes);
-  return copy;
+): ReadableStream<Uint8Array<ArrayBuffer>> {
+  const size = piecesOf(blocks, range).reduce((sum, { start, end }) => sum + end - start, 0);
+  const cursors = piecesOf(blocks, range)
+    .map(({ block, start, end }) => ({ block: open(block), offset: start, end }));
+  return openChunkStream(new BlockSource(size, cursors, memory));
 }
 
 /** Converts an inclusive byte range of the object into a half-open range within each block. */
-export function piecesOf(blocks: readonly BlockRef[], range?: ByteRange): Piece[] {
-  const pieces: Piece[] = [];
+export function* piecesOf(
+  blocks: readonly BlockRef[],
+  range?: ByteRange,
+): Generator<Piece, undefined> {
   let at = 0;
   for (const block of blocks) {
     const start = Math.max(0, (range?.start ?? 0) - at);
     const end = Math.min(block.size, (range?.end ?? Infinity) - at + 1);
-    if (start < end) pieces.push({ block, start, end });
+    if (end <= 0) return;
+    if (start < end) yield { block, start, end };
     at += block.size;
   }
-  return pieces;
+}
+
+/** The unread part of a piece. */
+interface Cursor {
+  readonly block: OpenBlock;
+  offset: number;
+  readonly end: number;
 }
 
 class BlockSource implements ChunkSource {
   readonly size: number;
-  /** The fetches of the pieces. The iterator is lazy, so each `next` starts one. */
-  readonly #fetches: Iterator<Promise<Bytes>, undefined>;
-  /** The next piece. The code that clears this field becomes the owner of its buffer. */
-  #ahead: Promise<Bytes> | undefined;
-  /** The unread part of the current piece, which is never empty. */
-  #rest: Bytes | undefined;
-  #isClosed = false;
+  readonly takesTurns = true;
+  readonly #cursors: Iterator<Cursor, undefined>;
+  readonly #memory: BlockMemory;
+  #current: Cursor | undefined;
+  #next: Cursor | undefined;
 
-  constructor(pieces: readonly Piece[], fetcher: Fetcher) {
-    this.size = pieces.reduce((sum, { start, end }) => sum + end - start, 0);
-    this.#fetches = pieces.values().map((piece) => fetchPiece(piece, fetcher));
-    this.#ahead = this.#fetches.next().value;
+  constructor(size: number, cursors: Iterator<Cursor, undefined>, memory: BlockMemory) {
+    this.size = size;
+    this.#cursors = cursors;
+    this.#memory = memory;
+    this.#current = cursors.next().value;
+    this.#next = cursors.next().value;
+    memory.readers++;
   }
 
   async read(buffer: Uint8Array): Promise<number> {
-    if (this.#rest === undefined) await this.#advance();
-    const rest = this.#rest;
-    if (rest === undefined) throw new Error("the stream of blocks has been closed");
-    const count = Math.min(buffer.length, rest.length);
-    buffer.set(rest.subarray(0, count));
-    this.#rest = count < rest.length ? rest.subarray(count) : undefined;
-    if (this.#rest === undefined) freeBytes(rest);
+    const current = this.#current;
+    if (current === undefined) throw new Error("the stream of blocks has been closed");
+    const count = Math.min(buffer.length, current.end - current.offset);
+    await current.block.fill(buffer.subarray(0, count), current.offset);
+    if (current !== this.#current) return count; // The stream was cancelled in the meantime.
+    if (this.#memory.allowsPrefetch) void this.#next?.block.load();
+    current.offset += count;
+    if (current.offset < current.end) return count;
+    current.block[Symbol.dispose]();
+    this.#current = this.#next;
+    this.#next = this.#cursors.next().value;
     return count;
   }
 
   close(): void {
-    this.#isClosed = true;
-    if (this.#rest !== undefined) freeBytes(this.#rest);
-    this.#ahead?.then(freeBytes, () => {});
-    this.#rest = undefined;
-    this.#ahead = undefined;
+    this.#memory.readers--;
+    this.#current?.block[Symbol.dispose]();
+    this.#next?.block[Symbol.dispose]();
+    this.#current = this.#next = undefined;
   }
-
-  async #advance(): Promise<void> {
-    const ahead = this.#ahead;
-    this.#ahead = undefined;
-    this.#rest = await ahead;
-    if (this.#isClosed) this.close();
-    else this.#ahead = this.#fetches.next().value;
-  }
-}
-
-function fetchPiece({ block, start, end }: Piece, fetcher: Fetcher): Promise<Bytes> {
-  const fetching = fetcher.fetch(block).then((bytes) => {
-    if (bytes.length < end) throw new Error(`the block ${block.hash} is shorter than recorded`);
-    return bytes.subarray(start, end);
-  });
-  // The read that awaits this promise throws its error. Until then, the error must not become an
-  // unhandled rejection.
-  fetching.catch(() => {});
-  return fetching;
 }

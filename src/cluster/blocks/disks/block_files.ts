@@ -18,6 +18,7 @@ import { DirectoryProbe } from "../../../base/disk/directory_probe.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import { DiskStalled } from "../../../base/disk/disk_channel.ts";
 import { systemReason } from "../../../base/start_error.ts";
+import type { BlockSpan } from "../block.ts";
 import { QueuedFiles, type ReadableFile } from "./queued_files.ts";
 
 export interface BlockFilesOptions {
@@ -84,9 +85,19 @@ export class BlockFiles {
     if (size === undefined) return undefined;
     // An oversized file is corrupt. Reading one byte past the limit is enough to fail the hash
     // check.
-    const bytes = new Uint8Array(Math.min(size, LIMITS.blockBytesMax + 1));
+    return await this.readSpan(hash, { start: 0, end: Math.min(size, LIMITS.blockBytesMax + 1) });
+  }
+
+  /** Works like `read` for a part of the file. */
+  async readSpan(
+    hash: string,
+    { start, end }: BlockSpan,
+  ): Promise<Uint8Array<ArrayBuffer> | undefined> {
     using file = await this.#queued.open(blockPath(this.#dataDir, hash));
-    return file === undefined ? undefined : bytes.subarray(0, await fill(bytes, file));
+    if (file === undefined) return undefined;
+    if (start > 0) file.seekSync(start);
+    const bytes = new Uint8Array(end - start);
+    return bytes.subarray(0, await fill(bytes, file));
   }
 
   /**

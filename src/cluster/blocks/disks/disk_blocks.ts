@@ -9,7 +9,7 @@ import { blake3Hex, isBlake3Hex } from "../../../base/hashes/blake3.ts";
 import { BlockFiles, type BlockFilesOptions, FOLDERS } from "./block_files.ts";
 import { BlockIndex } from "./block_index.ts";
 import type { DiskStore } from "./block_disk.ts";
-import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
+import { type BlockSpan, type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import type { Database } from "../../../base/disk/database.ts";
 import { ignoreUnreadable, isUnreadable, unlessUnavailable } from "../../../base/disk/files.ts";
 import type { DiskReserve } from "../../../base/disk/disk_reserve.ts";
@@ -106,6 +106,10 @@ export class DiskBlocks implements DiskStore {
       return undefined;
     }
     return await this.#exclusively(hash, () => this.#readOrDrop(hash));
+  }
+
+  async readSpan(hash: string, span: BlockSpan): Promise<Uint8Array<ArrayBuffer> | undefined> {
+    return isBlake3Hex(hash) ? await this.#files.readSpan(hash, span) : undefined;
   }
 
   async write(hash: string, bytes: Uint8Array, isChecked = false): Promise<void> {

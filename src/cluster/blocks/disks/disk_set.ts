@@ -12,7 +12,7 @@ import { type DiskStatus, sumFreeBytes } from "../../../base/disk/disk_status.ts
 import { isDiskFull } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { LoopRecords } from "../../../base/async/run_record.ts";
-import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
+import { type BlockSpan, type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import { hashBatches } from "../references.ts";
 import type { BlockDisk, DiskStore } from "./block_disk.ts";
 import { describeDisk, mergePage, rankForWrite, storeOf } from "./disk_choice.ts";
@@ -100,6 +100,12 @@ export class DiskSet implements BlockStore {
     }
     if (failure !== undefined) throw failure;
     return undefined;
+  }
+
+  /** Leaves a failing disk to `read`, which the caller tries next. */
+  async readSpan(hash: string, span: BlockSpan): Promise<Uint8Array<ArrayBuffer> | undefined> {
+    const [disk] = this.#holders(hash);
+    return disk && await storeOf(disk)?.readSpan?.(hash, span).catch(() => undefined);
   }
 
   async write(hash: string, bytes: Uint8Array, isChecked = false): Promise<void> {

@@ -15,7 +15,7 @@ import {
 } from "../../../base/disk/files.ts";
 import type { SystemCalls } from "../../../base/disk/system_calls.ts";
 
-export type ReadableFile = Pick<OpenFile, "read"> & Disposable;
+export type ReadableFile = Pick<OpenFile, "read" | "seekSync"> & Disposable;
 
 /** Each method works like the one of `Files` that has its name. */
 export class QueuedFiles {
@@ -46,6 +46,7 @@ export class QueuedFiles {
     });
     return !file ? undefined : {
       read: async (buffer) => await file.read(buffer) ?? 0,
+      seekSync: (offset) => void file.seekSync(offset, Deno.SeekMode.Start),
       [Symbol.dispose]: () => file.close(),
     };
   }

@@ -13,7 +13,7 @@ import { WRITE_CALL_MS } from "../../members/peers.ts";
 import { ignoreUnavailable, succeeds, unavailable } from "../../members/unavailable.ts";
 import { decodeHashes } from "../../transport/message_fields.ts";
 import type { Reply } from "../../transport/transport.ts";
-import { type BlockRef, withoutFiles } from "../block.ts";
+import { type BlockRef, type BlockSpan, withoutFiles } from "../block.ts";
 import { BlockPushes, type BlockPushesOptions } from "./block_pushes.ts";
 import { searchBlock, type SearchOptions } from "./block_search.ts";
 import { HASHES_PER_MESSAGE_MAX, LocalBlocks, type LocalBlocksOptions } from "./local_blocks.ts";
@@ -60,6 +60,24 @@ export class BlockExchange {
     const fetch = () => this.#fetchFromPeers(hash).finally(() => this.#fetching.delete(hash));
     // Concurrent readers and the write of the local replica share the peer's bytes.
     return new Uint8Array(await this.#fetching.getOrInsertComputed(hash, fetch));
+  }
+
+  /**
+   * Returns unverified bytes of a block from the local disk or a holder, or undefined if none of
+   * them answers promptly. The caller owns the buffer.
+   */
+  async fetchSpan(hash: string, span: BlockSpan): Promise<Uint8Array<ArrayBuffer> | undefined> {
+    const { blocks, membership, peers } = this.#options;
+    const held = await blocks.readSpan?.(hash, span).catch(ignoreUnreadable);
+    if (held !== undefined) return held;
+    for (const holder of this.#holders(hash)) {
+      if (holder === membership.self || peers.isSuspect(holder)) continue;
+      const body = (await peers.ask(holder, "block.get", { hash, ...span }))?.body;
+      if (body === undefined) continue;
+      // A node that does not know spans sends the whole block.
+      return body.length > span.end - span.start ? body.subarray(span.start, span.end) : body;
+    }
+    return undefined;
   }
 
   /**

@@ -6,7 +6,7 @@ import type { JsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Dht } from "../../dht/dht.ts";
 import type { Counters } from "../../members/counters.ts";
-import { decodeHash, decodeHashes, malformed } from "../../transport/message_fields.ts";
+import { decodeHash, decodeHashes, isCount, malformed } from "../../transport/message_fields.ts";
 import { type Message, PeerFault, type Reply } from "../../transport/transport.ts";
 import { type BlockStore, findHeld, findRefusal, withoutFiles } from "../block.ts";
 import type { Leases } from "../ledger/leases.ts";
@@ -146,11 +146,17 @@ export class LocalBlocks {
     return { missing: hashes.filter((hash) => !present.has(hash)) };
   }
 
-  /** Answers `block.get`. Throws PeerFault "noBlock". */
+  /** Answers `block.get`. The bytes of a span are not verified. Throws PeerFault "noBlock". */
   async answerGet(data: JsonObject): Promise<Reply> {
-    const bytes = await this.#options.blocks.read(decodeHash(data["hash"]));
+    const { blocks, counters } = this.#options;
+    const hash = decodeHash(data["hash"]);
+    const { start, end } = data;
+    const isSpan = isCount(start) && isCount(end) && start < end && end <= LIMITS.blockBytesMax;
+    const span = isSpan ? await blocks.readSpan?.(hash, { start, end }) : undefined;
+    if (span !== undefined) return { data: {}, body: span };
+    const bytes = await blocks.read(hash);
     if (bytes === undefined) throw new PeerFault("noBlock", "the block isn't here");
-    this.#options.counters.add("blocks_sent");
+    counters.add("blocks_sent");
     return { data: {}, body: bytes };
   }
 }

@@ -79,7 +79,7 @@ export function hashesOf(blocks: readonly BlockRef[]): Buffer[] {
   return Array.from(new Set(blocks.map(({ hash }) => hash)), (hash) => Buffer.from(hash, "hex"));
 }
 
-export function blocksOf(row: Row): BlockRef[] {
+export function blocksOf(row: Row): readonly BlockRef[] {
   return unpackBlocks(row["blocks"] as Uint8Array | null);
 }
 

@@ -1,0 +1,156 @@
+/**
+ * Keeps the blocks that downloads are reading within a budget, however many and slow the clients.
+ *
+ * Only a whole block can be verified by its hash. When the budget is full, the block that was read
+ * least recently is therefore replaced by the CRC-32s of its pieces. Its reader then fetches only
+ * the pieces that it sends next, and compares them with those sums. No reader waits for a client.
+ */
+
+import { crc32 } from "node:zlib";
+import type { Timers } from "../../../base/async/timers.ts";
+import { Turns } from "../../../base/async/turns.ts";
+import { freeBytes } from "../../../base/bytes.ts";
+import { KiB, LIMITS } from "../../../base/limits.ts";
+import { memoryFor } from "../../../base/memory.ts";
+import type { BlockRef } from "../block.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
+
+const FETCH_TURN_MS = 2_000;
+const PIECE_BYTES = 16 * KiB;
+
+type Bytes = Uint8Array<ArrayBuffer>;
+export type Fetcher = Pick<BlockExchange, "fetch"> & Partial<Pick<BlockExchange, "fetchSpan">>;
+
+/** The budget of one node. */
+export class BlockMemory {
+  /** The number of downloads that are open. */
+  readers = 0;
+  /** The fetches, weighted by their bytes. */
+  readonly fetches: Turns;
+  readonly #bytesMax: number;
+  /** The blocks in memory, with the least recently read one first. */
+  readonly #held = new Set<OpenBlock>();
+  #heldBytes = 0;
+
+  constructor(timers: Timers, bytesMax: number = memoryFor("heldBlocks")) {
+    this.#bytesMax = bytesMax;
+    this.fetches = new Turns(memoryFor("fetchedBlocks"), timers, FETCH_TURN_MS);
+  }
+
+  /** Whether the budget has room for a second block of every reader. */
+  get allowsPrefetch(): boolean {
+    return 2 * this.readers * LIMITS.blockBytes <= this.#bytesMax;
+  }
+
+  /** Counts the block as the most recently read one, and evicts others to make room for it. */
+  touch(block: OpenBlock): void {
+    if (!this.#held.delete(block)) this.#heldBytes += block.size;
+    for (const oldest of this.#held) {
+      if (this.#heldBytes <= this.#bytesMax) break;
+      oldest.evict();
+    }
+    this.#held.add(block);
+  }
+
+  release(block: OpenBlock): void {
+    if (this.#held.delete(block)) this.#heldBytes -= block.size;
+  }
+}
+
+/** One reader's block. It owns the buffers that the fetcher returns, and lends no view of them. */
+export class OpenBlock implements Disposable {
+  readonly size: number;
+  readonly #block: BlockRef;
+  readonly #fetcher: Fetcher;
+  readonly #memory: BlockMemory;
+  #loading: Promise<unknown> | undefined;
+  #bytes: Bytes | undefined;
+  /** The sums of the pieces, once the verified bytes have been evicted. */
+  #sums: Uint32Array | undefined;
+  #isClosed = false;
+
+  constructor(block: BlockRef, fetcher: Fetcher, memory: BlockMemory) {
+    this.size = block.size;
+    this.#block = block;
+    this.#fetcher = fetcher;
+    this.#memory = memory;
+  }
+
+  /** Fetches and verifies the block once. If that fails, so does `fill`. */
+  load(): Promise<unknown> {
+    this.#loading ??= this.#fetch(new Uint8Array(), 0);
+    this.#loading.catch(() => {}); // Nothing awaits a prefetch that is never read.
+    return this.#loading;
+  }
+
+  /** Fills the buffer with the bytes from `offset`. Throws ServiceUnavailable. */
+  async fill(buffer: Uint8Array, offset: number): Promise<void> {
+    if (this.#loading === undefined) return await (this.#loading = this.#fetch(buffer, offset));
+    await this.#loading;
+    if (this.#bytes !== undefined) this.#copy(this.#bytes, buffer, offset);
+    else if (!await this.#fillFromPieces(buffer, offset)) await this.#fetch(buffer, offset);
+  }
+
+  /** Replaces the bytes with their sums. */
+  evict(): void {
+    if (this.#bytes !== undefined) this.#sums ??= sumPieces(this.#bytes);
+    this.#free();
+  }
+
+  [Symbol.dispose](): void {
+    this.#isClosed = true;
+    this.#free();
+  }
+
+  /** Fills the buffer in the step that receives the block, so that no eviction comes between. */
+  #fetch(buffer: Uint8Array, offset: number): Promise<void> {
+    return this.#memory.fetches.run(this.size, async () => {
+      this.#requireOpen();
+      const bytes = await this.#fetcher.fetch(this.#block);
+      if (this.#isClosed) freeBytes(bytes);
+      this.#requireOpen();
+      if (bytes.length < this.size) {
+        throw new Error(`the block ${this.#block.hash} is shorter than recorded`);
+      }
+      this.#copy(this.#bytes = bytes, buffer, offset);
+    });
+  }
+
+  #copy(bytes: Bytes, buffer: Uint8Array, offset: number): void {
+    buffer.set(bytes.subarray(offset, offset + buffer.length));
+    this.#memory.touch(this);
+  }
+
+  /** Returns false if the pieces are unavailable or differ from their sums. */
+  async #fillFromPieces(buffer: Uint8Array, offset: number): Promise<boolean> {
+    this.#requireOpen();
+    const first = Math.floor(offset / PIECE_BYTES);
+    const start = first * PIECE_BYTES;
+    const end = Math.min(
+      this.size,
+      Math.ceil((offset + buffer.length) / PIECE_BYTES) * PIECE_BYTES,
+    );
+    const pieces = await this.#fetcher.fetchSpan?.(this.#block.hash, { start, end });
+    if (pieces === undefined) return false;
+    const isSound = pieces.length === end - start &&
+      sumPieces(pieces).every((sum, index) => sum === this.#sums?.[first + index]);
+    if (isSound) buffer.set(pieces.subarray(offset - start, offset - start + buffer.length));
+    freeBytes(pieces);
+    return isSound;
+  }
+
+  #free(): void {
+    if (this.#bytes !== undefined) freeBytes(this.#bytes);
+    this.#bytes = undefined;
+    this.#memory.release(this);
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new Error("the stream of blocks has been closed");
+  }
+}
+
+function sumPieces(bytes: Uint8Array): Uint32Array {
+  return new Uint32Array(Math.ceil(bytes.length / PIECE_BYTES))
+    .map((_, index) => crc32(bytes.subarray(index * PIECE_BYTES, (index + 1) * PIECE_BYTES)));
+}
