@@ -65,6 +65,17 @@ const STREAMED: readonly string[] = ["PutObject", "UploadPart", "PostObject"];
  * (PostObject) or covers the body's hash (the Action of IAM and STS).
  */
 const FORMS: readonly string[] = ["PostObject", "Action"];
+/** The operations that build a page of up to 1,000 entries or more from a request without a body. */
+const LISTINGS: ReadonlySet<string> = new Set([
+  "GetBucketLifecycleConfiguration",
+  "GetObjectAttributes",
+  "ListBuckets",
+  "ListMultipartUploads",
+  "ListObjects",
+  "ListObjectsV2",
+  "ListObjectVersions",
+  "ListParts",
+]);
 
 /**
  * Answers a request in six steps, each of which throws if it rejects the request. Only the handler
@@ -124,20 +135,18 @@ export async function answerS3(
   // itself, once it knows the caller.
   const admit = createAdmit(state, exchange, request, payload, form, intake);
   if (!form && !payload.present) state.users.admit(caller, info.completed);
-  using bodyReservation = !form && payload.present ? await admit(caller) : undefined;
+  using _reservation = !form && payload.present ? await admit(caller) : undefined;
 
   // 6. Run the handler.
   const call = { request, caller, payload, services, admit };
-  const reply = await (state.testing?.handle({ exchange, recognized, call }) ?? handle(call));
+  const run: typeof handle = LISTINGS.has(operation.name)
+    ? (call) => state.replies.list(caller, info.completed, () => handle(call))
+    : handle;
+  const reply = await (
+    state.testing?.handle({ exchange, recognized: { ...recognized, handle: run }, call }) ??
+      run(call)
+  );
   if (operation.name === "GetObject" && isSandboxed(services)) sandboxObject(reply.headers);
-  const { heldBytes } = reply;
-  if (heldBytes === undefined) return reply;
-  // A large response stays in memory until it is sent. It takes over the body's reservation if
-  // there is one, because DeleteObjects has already taken effect and must not fail now.
-  const held = bodyReservation?.move() ??
-    await state.memory.take(heldBytes, progress.caller, heldBytes);
-  const release = () => held.dispose();
-  info.completed.then(release, release);
   return reply;
 }
 

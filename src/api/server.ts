@@ -18,6 +18,7 @@ import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts";
 import { isCache } from "../store/quota.ts";
+import { ReplyMemory } from "./admission/reply_memory.ts";
 import { RequestBatches } from "./admission/request_batches.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
@@ -63,7 +64,8 @@ export function createServer(options: ServerOptions): Handler {
     cluster?.answerProbe,
   );
   const batches = new RequestBatches(requestsMax);
-  const state = { ...options, batches, memory, users, forms, health };
+  const replies = new ReplyMemory(options.services.staging);
+  const state = { ...options, batches, memory, replies, users, forms, health };
   if (options.services.settings.localstack !== undefined) {
     return (request, info) => {
       const domains = withImpliedDomain(state.domains, request);
@@ -212,6 +214,9 @@ async function respond<Own>(
   let reply: Reply | Response;
   try {
     reply = await dispatch(state, exchange);
+    if (reply instanceof Reply && reply.isLarge) {
+      reply = await state.replies.hold(reply, info.completed, raw.method !== "GET");
+    }
   } catch (cause) {
     reply = answerError(state, exchange, await withAddressingHint(state, exchange, cause));
   }

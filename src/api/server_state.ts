@@ -7,6 +7,7 @@ import type { ClusterView } from "./admin/node_endpoints.ts";
 import type { OperatorView } from "./admin/operator_endpoints.ts";
 import type { IncomingRequest } from "../base/http/incoming_request.ts";
 import type { SharedLoad } from "./admission/shared_load.ts";
+import type { ReplyMemory } from "./admission/reply_memory.ts";
 import type { RequestBatches } from "./admission/request_batches.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
@@ -63,6 +64,7 @@ export interface ServerOptions {
 
 export type ServerState = ServerOptions & {
   readonly memory: BodyMemory;
+  readonly replies: ReplyMemory;
   readonly users: UserRequests;
   readonly batches: RequestBatches;
   readonly forms: UnsignedForms;

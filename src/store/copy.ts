@@ -75,6 +75,7 @@ async function copyHashed<Blob>(
   request: api.CopyRequest,
   encryption: EncryptionRequest | undefined,
 ): Promise<api.ObjectInfo> {
+  using turn = await core.takeCopyTurn(source.info.size);
   const access = await core.blobs.findAccessOfCopy?.(source.blob, request.from, request.to);
   // The copy gets a new hash, which would hide any damage of the source.
   using object = await core.encryptedBlobs.open(
@@ -89,6 +90,7 @@ async function copyHashed<Blob>(
   const body = digested(bytes, computed.digest);
   const writing = core.encryptedBlobs.write({ ...request.to, sizeHint }, body, encryption);
   const written = await writing.finally(() => cancelUnread(bytes));
+  turn?.[Symbol.dispose](); // The commit may need a turn of its own.
   // A new hash does not make doubtful bytes trustworthy.
   const doubt = hashStateOf(source.info) === UNPROVEN && { contentHash: UNPROVEN };
   const meta = { ...plan.meta, checksum: computed.checksum(), ...doubt };

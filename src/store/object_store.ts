@@ -490,6 +490,8 @@ export interface PutPartRequest extends UploadAddress {
    * last byte.
    */
   readonly finalize: (digest: BodyDigest) => PartInfo["checksum"];
+  /** Whether the body is read from another object, so that no request has reserved its buffers. */
+  readonly isCopy?: boolean;
   /** The SSE-C key, which must be the one that the upload was created with. */
   readonly customerKey?: CustomerKey;
   /**

@@ -3,6 +3,8 @@
 import { createCipheriv, createHash } from "node:crypto";
 import { systemRandom } from "../base/async/clock.ts";
 import { diskFiles, type OpenFile } from "../base/disk/files.ts";
+import { freeBytes } from "../base/bytes.ts";
+import type { ChunkSource } from "../base/http/chunk_stream.ts";
 import { KiB } from "../base/limits.ts";
 import type { Body, BodyDigest } from "./object_store.ts";
 import { DiskReserve } from "../base/disk/disk_reserve.ts";
@@ -18,6 +20,8 @@ export interface StagedBody extends AsyncDisposable {
   readonly digest: BodyDigest;
   /** Reads the body from the start. It may be called repeatedly, but reads must not overlap. */
   read(): Body;
+  /** Works like `read`, but holds no buffer of its own. The source does not own the file. */
+  open(): ChunkSource;
 }
 
 export class Staging {
@@ -41,7 +45,12 @@ export class Staging {
     const key = crypto.getRandomValues(new Uint8Array(32));
     try {
       const digest = await write(body, file, key, new DiskReserve(diskFiles, this.#directory));
-      return { digest, read: () => read(file, key), [Symbol.asyncDispose]: discard };
+      return {
+        digest,
+        read: () => read(file, key),
+        open: () => openSource(file, key, digest.size),
+        [Symbol.asyncDispose]: discard,
+      };
     } catch (error) {
       await discard();
       throw error;
@@ -78,6 +87,25 @@ async function* read(file: OpenFile, key: Uint8Array): AsyncGenerator<Uint8Array
     yield crypt(key, position, buffer.subarray(0, count));
     position += count;
   }
+}
+
+function openSource(file: OpenFile, key: Uint8Array, size: number): ChunkSource {
+  file.seekSync(0);
+  let position = 0;
+  return {
+    size,
+    takesTurns: true,
+    async read(buffer) {
+      const count = await file.read(buffer);
+      if (count === 0) throw new Error("a temporary file was truncated");
+      const plain = crypt(key, position, buffer.subarray(0, count));
+      buffer.set(plain);
+      freeBytes(plain);
+      position += count;
+      return count;
+    },
+    close() {},
+  };
 }
 
 /**

@@ -22,7 +22,14 @@ import {
 } from "./quota.ts";
 import { withReplication } from "./rules/replication_queue.ts";
 import * as rules from "./rules/changes.ts";
+import { Semaphore } from "../base/async/semaphore.ts";
+import { MiB } from "../base/limits.ts";
+import { memoryFor } from "../base/memory.ts";
+import { INLINE_BODY_BYTES_MAX } from "./hashed_body.ts";
 import { checkCondition } from "./rules/condition.ts";
+
+/** The approximate buffers of one copy: a chunk, and a write buffer or a block. */
+export const COPY_BYTES = 1 * MiB;
 
 export class StoreCore<Blob> {
   readonly index: KeyIndex<Blob>;
@@ -32,12 +39,18 @@ export class StoreCore<Blob> {
   readonly masterKeys: MasterKeys;
   readonly listeners = new Listeners();
   quotas: QuotaTracker | undefined;
+  readonly #copying = new Semaphore(memoryFor("copies"));
 
   constructor(index: KeyIndex<Blob>, blobs: Blobs<Blob>, masterKeys: MasterKeys) {
     this.index = index;
     this.blobs = blobs;
     this.masterKeys = masterKeys;
     this.encryptedBlobs = new EncryptedBlobs(blobs, masterKeys);
+  }
+
+  /** Waits for the memory to copy `size` bytes through buffers. A small copy never waits. */
+  async takeCopyTurn(size: number): Promise<Disposable | undefined> {
+    return size > INLINE_BODY_BYTES_MAX ? await this.#copying.acquireUpTo(COPY_BYTES) : undefined;
   }
 
   /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */
@@ -148,6 +161,7 @@ export class StoreCore<Blob> {
     parts: readonly SourcePart[] | undefined,
     request?: EncryptionRequest,
   ): Promise<T> {
+    using _turn = await this.takeCopyTurn(draft.info.size);
     // The ciphertext gets a new hash, which would hide a part that was damaged after its upload.
     await this.blobs.requireIntact?.(draft.blob);
     const { blob, encryption } = await this.encryptedBlobs.encrypt(

@@ -1,7 +1,9 @@
 /** The endpoints that list and read the past. `authorizePast` decides what a caller gets. */
 
+import { Semaphore } from "../../base/async/semaphore.ts";
 import { invalidArgument, messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { memoryFor } from "../../base/memory.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { MomentsEvent } from "../../copies/restore/moments.ts";
 import type { PastAccess } from "../../copies/restore/past_access.ts";
@@ -117,6 +119,18 @@ export async function listMoments(
   });
 }
 
+const ADMIN_WAIT_MS = 60_000;
+let adminMemory: Semaphore | undefined;
+
+/** Reserves apart from the body memory, where no share would keep room for uploads. */
+async function reserveForAdmin(bytes: number): Promise<Disposable | undefined> {
+  if (bytes === 0) return undefined;
+  adminMemory ??= new Semaphore(memoryFor("pastStates"));
+  return await adminMemory.acquireUpTo(bytes, AbortSignal.timeout(ADMIN_WAIT_MS)).catch((cause) => {
+    throw new S3Error("SlowDown", { cause });
+  });
+}
+
 /** Answers with the content of a state that only a copy has. */
 export async function read(
   view: OperatorView,
@@ -134,8 +148,10 @@ export async function read(
   const reply = Promise.withResolvers<Reply>();
   view.readPast({ bucket, key, stateId }, access, async (info, body, mtimeMs) => {
     // A state that can be previewed stays in memory until it is verified.
-    const heldBytes = access.isAdmin || info.size > LIMITS.pastPreviewBytesMax ? 0 : info.size;
-    using _reservation = await memory.take(heldBytes, signer.caller, heldBytes);
+    const heldBytes = info.size > LIMITS.pastPreviewBytesMax ? 0 : info.size;
+    using _reservation = access.isAdmin
+      ? await reserveForAdmin(heldBytes)
+      : await memory.take(heldBytes, signer.caller, heldBytes);
     const chunks = (async function* () {
       yield* body as AsyncIterable<Uint8Array<ArrayBuffer>>;
     })();

@@ -6,8 +6,9 @@
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
-import { LIMITS, MiB } from "../../base/limits.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { RequestRecord } from "../../base/log.ts";
+import { memoryFor } from "../../base/memory.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { LogFollower } from "../admin/recent_log.ts";
 import { findToken, requireCredentials } from "../auth/authenticate.ts";
@@ -17,7 +18,6 @@ import { type AdminCall, invalidAdminArgument } from "./call.ts";
 
 const POLL_MS = 100;
 const TRACES_MAX = 8;
-const BACKLOG_CHARS_MAX = 4 * MiB;
 /** madmin's types of records. mc prints a free message only for the type `bootstrap`. */
 const TYPES = { s3: 1 << 2, internal: 1 << 3, bootstrap: 1 << 12 } as const;
 const UNIT_MS: Readonly<Record<string, number>> = {
@@ -81,7 +81,7 @@ class Backlog implements LogFollower {
     this.#lost += lost;
     for (const line of lines.toSorted((a, b) => a.timeMs - b.timeMs)) {
       if ("text" in line || !this.#isWanted(line)) continue;
-      if (this.#text.length > BACKLOG_CHARS_MAX) this.#lost++;
+      if (this.#text.length > memoryFor("traces") / TRACES_MAX) this.#lost++;
       else this.#text += jsonLine(describe(line, this.#host));
     }
   };

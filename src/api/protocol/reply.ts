@@ -7,8 +7,8 @@ import type { CreateResponse } from "../../base/http/http_port.ts";
 import { KiB } from "../../base/limits.ts";
 import type { Random } from "../../base/async/clock.ts";
 
-/** A longer text response is streamed in chunks of this size. */
-export const REPLY_CHUNK_BYTES = 256 * KiB;
+/** The longest text that is handed to the listener whole. A download holds as much. */
+export const WHOLE_REPLY_CHARS_MAX = 128 * KiB;
 
 /**
  * Response headers, with lowercase names and Latin-1 values. The exception is `ETag`, whose case
@@ -50,42 +50,26 @@ export class Reply {
     return Buffer.byteLength(this.body);
   }
 
-  /**
-   * The size of a large string body, which stays in memory until the client has read it. Undefined
-   * for any other body.
-   */
-  get heldBytes(): number | undefined {
-    const { body } = this;
-    if (typeof body !== "string" || body.length <= REPLY_CHUNK_BYTES) return undefined;
-    return Buffer.byteLength(body);
+  /** Whether the body is a string that `ReplyMemory` must hold until the client has read it. */
+  get isLarge(): boolean {
+    return typeof this.body === "string" && this.body.length > WHOLE_REPLY_CHARS_MAX;
   }
 
-  /**
-   * Converts the reply to a Response. Deno considers a string body sent immediately, even if the
-   * client reads nothing. A large string is therefore streamed in chunks, which keeps the request
-   * in flight until the last chunk.
-   */
+  /** Returns this reply with a stream of `size` bytes as its body. */
+  withStream(body: ReadableStream<Uint8Array<ArrayBuffer>>, size: number): Reply {
+    const headers = { ...this.headers, "content-length": String(size) };
+    return Object.assign(new Reply(body), this, { body, headers });
+  }
+
   toResponse<Own = Response>(create: CreateResponse<Own | Response> = newResponse): Response | Own {
     const { body, status, headers } = this;
-    if (body instanceof ReadableStream) return streamResponse(body, { status, headers });
-    const size = this.heldBytes;
-    if (size === undefined) return create(body, { status, headers });
-    const chunks = ReadableStream.from(chunksOf(Buffer.from(String(body))));
-    return new Response(chunks, {
-      status,
-      headers: { ...headers, "content-length": String(size) },
-    });
+    return body instanceof ReadableStream
+      ? streamResponse(body, { status, headers })
+      : create(body, { status, headers });
   }
 }
 
 const newResponse: CreateResponse<Response> = (content, head) => new Response(content, head);
-
-function* chunksOf(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
-  for (let at = 0; at < bytes.length; at += REPLY_CHUNK_BYTES) {
-    // Copies the chunk, because a subarray would keep the whole buffer alive.
-    yield Uint8Array.from(bytes.subarray(at, at + REPLY_CHUNK_BYTES));
-  }
-}
 
 export interface DeletedKey {
   readonly key: string;

@@ -103,7 +103,11 @@ async function answerPath(
   if (!isFolderPath(link.path)) throw notShared();
   const index = await findIndex(call, path);
   if (index !== undefined) return await answerObject(exchange, call, index);
-  return await answerList(state, exchange, visit, path);
+  return await state.replies.list(
+    { kind: "anonymous" },
+    exchange.info.completed,
+    () => answerList(exchange, visit, path),
+  );
 }
 
 async function answerObject({ progress }: Exchange, call: LinkCall, key: string): Promise<Reply> {
@@ -115,8 +119,7 @@ async function answerObject({ progress }: Exchange, call: LinkCall, key: string)
 }
 
 async function answerList(
-  { memory }: ServerState,
-  { info, progress }: Exchange,
+  { progress }: Exchange,
   { call, sent }: Visit,
   folder: string,
 ): Promise<Reply> {
@@ -124,13 +127,7 @@ async function answerList(
   const position = findQuery(sent, PAGE_PARAMETER);
   const page = await listSharedFolder(call, folder, position ? parseToken(position) : undefined);
   const body = sent.method === "HEAD" ? null : folderPage(call.caller.link, folder, page);
-  const reply = new Reply(body, { headers: { ...PAGE_HEADERS } });
-  const { heldBytes } = reply;
-  if (heldBytes === undefined) return reply;
-  const held = await memory.take(heldBytes, { kind: "anonymous" }, heldBytes);
-  const release = (): void => held.dispose();
-  info.completed.then(release, release);
-  return reply;
+  return new Reply(body, { headers: { ...PAGE_HEADERS } });
 }
 
 /** Adds the slash that relative links need. The location is relative, to suit any proxy. */

@@ -1,10 +1,11 @@
 /** Decompresses a tar archive in the formats that MinIO's clients use, detected by magic number. */
 
 import { pipeline, type Transform } from "node:stream";
-import { createGunzip, createZstdDecompress } from "node:zlib";
+import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 import { pollIfDue } from "../async/concurrency.ts";
 import { notImplemented } from "../errors.ts";
-import { decompressS2 } from "./s2_stream.ts";
+import { isMemoryTight } from "../memory.ts";
+import { decompressS2, S2_BLOCK_BYTES_MAX } from "./s2_stream.ts";
 import { READ_BUFFER_BYTES } from "../disk/files.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
@@ -12,11 +13,17 @@ type Bytes = AsyncIterable<Uint8Array>;
 interface Format {
   readonly name: string;
   readonly magic: readonly number[];
+  /** The most memory that the decompressor takes, if that exceeds its chunks. */
+  readonly bytesMax?: number;
   /** The decompressor, or undefined for a format that is recognized but not supported. */
   readonly decompress: ((compressed: Bytes) => Bytes) | undefined;
 }
 
 const chunkSize = READ_BUFFER_BYTES;
+
+// An archive chooses its window, however small it is. Only `--long` and `--ultra` exceed 8 MiB.
+const ZSTD_WINDOW_LOG_MAX = 27; // Zstandard's own default
+const TIGHT_ZSTD_WINDOW_LOG_MAX = 25;
 
 /** The tar end-of-archive marker: two blocks of zeros. */
 const END = new Uint8Array(1024);
@@ -30,11 +37,17 @@ const FORMATS: readonly Format[] = [
   {
     name: "Zstandard",
     magic: [0x28, 0xb5, 0x2f, 0xfd],
-    decompress: (compressed) => through(compressed, createZstdDecompress({ chunkSize })),
+    bytesMax: 2 ** ZSTD_WINDOW_LOG_MAX,
+    decompress: (compressed) => {
+      const windowLog = isMemoryTight() ? TIGHT_ZSTD_WINDOW_LOG_MAX : ZSTD_WINDOW_LOG_MAX;
+      const params = { [constants.ZSTD_d_windowLogMax]: windowLog };
+      return through(compressed, createZstdDecompress({ chunkSize, params }));
+    },
   },
   {
     name: "S2",
     magic: [0xff, 0x06, 0x00, 0x00],
+    bytesMax: 2 * S2_BLOCK_BYTES_MAX,
     decompress: (compressed) => withEndMarker(decompressS2(compressed)),
   },
   { name: "LZ4", magic: [0x04, 0x22, 0x4d, 0x18], decompress: undefined },
@@ -58,8 +71,17 @@ export async function* decompress(compressed: Bytes): AsyncGenerator<Uint8Array>
   }
 }
 
+/** Returns the most memory that `decompress` takes for an archive with this first chunk. */
+export function decompressorBytes(first: Uint8Array): number {
+  return chunkSize + (findFormat(first)?.bytesMax ?? 0);
+}
+
+function findFormat(first: Uint8Array): Format | undefined {
+  return FORMATS.find(({ magic }) => magic.every((byte, at) => first[at] === byte));
+}
+
 function openFormat(first: Uint8Array): (compressed: Bytes) => Bytes {
-  const format = FORMATS.find(({ magic }) => magic.every((byte, at) => first[at] === byte));
+  const format = findFormat(first);
   if (format === undefined) return withEndMarker;
   if (format.decompress !== undefined) return format.decompress;
   throw notImplemented(

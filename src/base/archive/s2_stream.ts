@@ -16,7 +16,7 @@ const UNCOMPRESSED = 0x01;
  */
 const SKIPPABLE = 0x80;
 /** S2's maximum block size. Snappy's maximum is 64 KiB. */
-const BLOCK_BYTES_MAX = 4 * 1024 * 1024;
+export const S2_BLOCK_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Yields the decompressed blocks. Throws CorruptBlock if the stream is corrupt or truncated. */
 export async function* decompressS2(
@@ -32,7 +32,7 @@ export async function* decompressS2(
     if (type >= SKIPPABLE) continue;
     if (type > UNCOMPRESSED) throw new CorruptBlock(`unknown frame type ${type}`);
     const content = bytes.subarray(4);
-    const block = type === COMPRESSED ? decompressBlock(content, BLOCK_BYTES_MAX) : content;
+    const block = type === COMPRESSED ? decompressBlock(content, S2_BLOCK_BYTES_MAX) : content;
     if (Buffer.from(bytes).readUInt32LE() !== maskedCrc(block)) {
       throw new CorruptBlock("frame checksum mismatch");
     }

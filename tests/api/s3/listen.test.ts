@@ -3,6 +3,9 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { setTimeout as delay } from "node:timers/promises";
 import { REREAD_MS } from "../../../src/api/auth/keyring.ts";
+import { openLines } from "../../../src/api/s3/notification/event_lines.ts";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
+import { memoryFor } from "../../../src/base/memory.ts";
 import type { FileStore } from "../../../src/standalone/file_store.ts";
 import { administrator, allow, makeUser } from "../../support/clients/actions.ts";
 import { openTestServer, type TestServer, type Who } from "../../support/clients/s3_client.ts";
@@ -113,6 +116,24 @@ Deno.test("a subscriber that does not read is disconnected", async () => {
   const text = await new Response(body).text();
   assert(text.length < 2 ** 21, `${text.length} characters`);
   assert(listeners.isEmpty);
+});
+
+Deno.test("stalled subscribers share one budget, and one that reads loses no event", async () => {
+  const line = `${"x".repeat(9_999)}\n`;
+  const count = 100; // Each backlog stays below its own limit.
+  const open = () => openLines(() => line, () => Promise.resolve());
+  const stalled = Array.from({ length: 60 }, open);
+  const reading = open();
+  const received = new Response(reading.readable).text();
+  for (let n = 0; n < count; n++) {
+    for (const { listener } of [...stalled, reading]) listener.notify({});
+    await nextTurn();
+  }
+  for (const { listener } of [...stalled, reading]) listener.end();
+  assertEquals((await received).length, count * line.length);
+  const texts = await Promise.all(stalled.map(({ readable }) => new Response(readable).text()));
+  const heldBytes = texts.reduce((sum, text) => sum + text.length, 0);
+  assert(heldBytes > 0 && heldBytes <= memoryFor("events"), `${heldBytes} bytes`);
 });
 
 Deno.test("the number of concurrent subscribers is limited", async () => {

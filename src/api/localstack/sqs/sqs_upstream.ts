@@ -1,10 +1,12 @@
 /** Sends calls to the service at `--sqs-endpoint`, which is the only address that it contacts. */
 
+import { Semaphore } from "../../../base/async/semaphore.ts";
 import { sleep, systemTimers, type Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { readBytes } from "../../../base/http/read_bytes.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
+import { memoryFor } from "../../../base/memory.ts";
 import type { EventSender } from "../../../jobs/events/sender.ts";
 import { signSqsCall } from "../../../jobs/events/sqs_client.ts";
 import type { SqsService } from "../../../jobs/events/sqs_queue.ts";
@@ -40,6 +42,7 @@ export class SqsUpstream {
   readonly #options: UpstreamOptions;
   readonly #timers: Timers;
   readonly #id = crypto.randomUUID();
+  readonly #receiving = new Semaphore(memoryFor("sqs"));
   #isLoop = false;
   #probe: Promise<boolean> | undefined;
   #started: Promise<void> | undefined;
@@ -130,6 +133,8 @@ export class SqsUpstream {
       sent.set(RELAY_HEADER, this.#id);
       const response = await sender.post(url, sent, call.body, cancel.signal);
       const { status, headers } = response;
+      const length = Number(headers.get("content-length")) || Infinity;
+      using _memory = await this.#receiving.acquireUpTo(length, cancel.signal);
       const bytes = await readBytes(response.body ?? [], LIMITS.sqsResponseBytesMax);
       if (bytes === undefined) throw fail("sent a response that is too large");
       const body = new TextDecoder().decode(bytes);

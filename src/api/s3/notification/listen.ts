@@ -7,14 +7,14 @@
 import { S3Error } from "../../../base/errors.ts";
 import { eventRecord } from "../../../jobs/events/message.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { LIMITS, MiB } from "../../../base/limits.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import {
   BUCKET_EVENT_NAMES,
   type EventFilter,
   matchesEvent,
   type ObjectEvent,
 } from "../../../store/events.ts";
-import type { Listener } from "../../../store/listeners.ts";
+import { openLines } from "./event_lines.ts";
 import { parseEventName } from "./notification_rules.ts";
 import { hasPolicies, isAdmin } from "../access.ts";
 import { authorize } from "../authorize.ts";
@@ -22,9 +22,6 @@ import { requireAvailableBucket } from "../buckets/bucket.ts";
 import type { BucketHandler, Call, Handler, Services } from "../call.ts";
 import type { ServiceOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
-
-const LISTEN_KEEP_ALIVE_MS = 5_000; // the keep-alive interval of an event stream
-const LISTEN_BACKLOG_BYTES_MAX = 1 * MiB;
 
 export const listenBucketNotification: BucketHandler = async (call) => {
   const { operation, services } = call;
@@ -43,7 +40,6 @@ export const listenNotification: Handler<ServiceOperation> = async (call) => {
   return await listen(call, undefined, () => Promise.resolve());
 };
 
-const encoder = new TextEncoder();
 let listening = 0;
 
 /** Opens the event stream. `checkAccess` throws once the caller has lost permission. */
@@ -93,58 +89,6 @@ function readFilter(request: IncomingRequest): EventFilter {
     prefix: findQuery(request, "prefix") ?? "",
     suffix: findQuery(request, "suffix") ?? "",
   };
-}
-
-/**
- * Returns a stream of the lines that `write` formats from events. The stream ends if the client
- * falls too far behind or if `confirm` rejects.
- */
-function openLines(
-  write: (event: ObjectEvent) => string | undefined,
-  confirm: () => Promise<void>,
-) {
-  const ended = Promise.withResolvers<void>();
-  let control: ReadableStreamDefaultController<Uint8Array<ArrayBuffer>> | undefined;
-  let heartbeat: ReturnType<typeof setInterval> | undefined;
-  let limit: ReturnType<typeof setTimeout> | undefined;
-  const finish = () => {
-    control = undefined;
-    clearInterval(heartbeat);
-    clearTimeout(limit);
-    ended.resolve();
-  };
-  const end = () => {
-    control?.close();
-    finish();
-  };
-  const send = (text: string) => {
-    control?.enqueue(encoder.encode(text));
-    if ((control?.desiredSize ?? 0) < 0) end();
-  };
-  const readable = new ReadableStream<Uint8Array<ArrayBuffer>>({
-    start: (controller) => {
-      control = controller;
-      heartbeat = setInterval(() => send(" "), LISTEN_KEEP_ALIVE_MS);
-      // Forces the client to reconnect, and therefore to authenticate again.
-      limit = setTimeout(end, LIMITS.listenMsMax);
-    },
-    cancel: finish,
-  }, new ByteLengthQueuingStrategy({ highWaterMark: LISTEN_BACKLOG_BYTES_MAX }));
-  /** Lines held back until `confirm` resolves. */
-  let waiting = "";
-  const sendWaiting = () => {
-    send(waiting);
-    waiting = "";
-  };
-  const notify = (event: ObjectEvent) => {
-    const line = write(event);
-    if (line === undefined) return;
-    const isFirst = waiting === "";
-    waiting += line;
-    if (waiting.length > LISTEN_BACKLOG_BYTES_MAX) end();
-    else if (isFirst) confirm().then(sendWaiting, end);
-  };
-  return { readable, listener: { notify, end } satisfies Listener, ended: ended.promise };
 }
 
 /** Removes the access key ids, which anonymous callers must not see. */

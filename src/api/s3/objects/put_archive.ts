@@ -10,6 +10,9 @@
 import { invalidRequest } from "../../../base/errors.ts";
 import { allSettled, pollIfDue, TimeSlice } from "../../../base/async/concurrency.ts";
 import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
+import { decompressorBytes } from "../../../base/archive/decompress.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
+import { memoryFor } from "../../../base/memory.ts";
 import { readArchive, skipEntry } from "../../../base/archive/read_archive.ts";
 import { LIMITS, MiB } from "../../../base/limits.ts";
 import type { ObjectStore, PutRequest } from "../../../store/object_store.ts";
@@ -36,6 +39,8 @@ const ARCHIVE_BATCH_BYTES = 1 * MiB;
 
 type EncryptedObject = ArchivedObject & Pick<PutRequest, "encryption">;
 
+let extractions: Semaphore | undefined;
+
 export const putArchive: ObjectHandler = async (call) => {
   const { operation: { bucket }, request: { headers }, services } = call;
   const options = readArchiveOptions(headers);
@@ -44,12 +49,23 @@ export const putArchive: ObjectHandler = async (call) => {
   await requireAvailableBucket(services.store, bucket);
   await using archive = await services.staging.keep(incoming.body);
   const checksum = incoming.check(archive.digest);
+  using _memory = await reserveExtraction(archive);
   for await (const { body } of readObjects(archive, call, options)) await skipEntry(body);
   const common = { bucket, cause: causeOf(call) };
   await storeObjects(readObjects(archive, call, options), common, services.store);
   const checksums = checksumHeaders({ ...checksum, type: "FULL_OBJECT" });
   return new Reply(null, { headers: { ETag: quote(archive.digest.md5), ...checksums } });
 };
+
+/** Waits for the memory to extract the archive, which does not depend on the archive's size. */
+async function reserveExtraction(archive: StagedBody): Promise<Disposable> {
+  let bytes = ARCHIVE_BATCH_BYTES;
+  for await (const first of archive.read()) {
+    bytes += decompressorBytes(first);
+    break;
+  }
+  return await (extractions ??= new Semaphore(memoryFor("archives"))).acquireUpTo(bytes);
+}
 
 /**
  * Yields the archive's objects. Throws for an invalid archive or entry, and throws AccessDenied for

@@ -140,6 +140,7 @@ async function copyPart(
     number,
     body,
     sizeHint,
+    isCopy: true,
     finalize: checksum,
     access: object.accessOfCopy,
     mustEncrypt: usesMasterKey(object.info.meta.encryption),
