@@ -94,6 +94,16 @@ uploads of known length in encrypted files in the data directory. Each then rese
 although Deno needs about 100 KiB more for its connection. A thousand slow uploads add about 170
 MiB.
 
+A slow download takes about 250 KiB, most of it in Deno's buffers, whether or not the object is
+encrypted or in a cluster. Only \`--max-requests\` limits their number, so under a memory limit, allow
+about two requests for each MiB of it.
+
+While much memory is in use, listings, copies and the extraction of archives wait for their turn.
+Unread responses then wait in encrypted files in the data directory, and an event stream that has
+fallen behind ends. With \`--max-body-memory=32M\` or less, or a memory limit of at most 256 MiB, a
+Zstandard archive may have a window of 32 MiB instead of 128 MiB. Only \`zstd --long\` and \`--ultra\`
+exceed that.
+
 \`--body-timeout\` ends the upload of a client that has vanished, but Deno's listener cannot close a
 single socket. Linux closes that one after about 15 minutes. Idle sockets stay open until the file
 descriptors run out, and zs3 then closes all connections.
