@@ -20,6 +20,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
 const FULL = / - fault: .*(?:StorageFull|ENOSPC|disk is full|No space left|disk I\/O error)/;
+const USERS = { box: { secretKey: "a-secret-key", policies: ["readwrite"] } };
 const RESERVED_FOR = 4242;
 const BUCKETS = "--buckets=rec:size=20M,files";
 /** The large objects have piece sums. Deleting all small ones needs more log than the ballast. */
@@ -66,14 +67,25 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
       dataDir,
       flags: [BUCKETS],
       launcher: UNPRIVILEGED,
-      environment: { ZS3_DISK_ALERT: "90" },
+      environment: { ZS3_DISK_ALERT: "90", ZS3_USERS: JSON.stringify(USERS) },
     });
+  // A killed server may leave pages in its log for which the catalog must grow. Only a ballast
+  // whose space the server may use allows that, so the other cases kill a server of steady size.
+  const canGrow = kind === "tmpfs" && !isUpgrade;
   {
     await using program = await start(isUpgrade ? release : undefined);
     using client = new ObjectClient(program);
     for (const key of LARGE) assertEquals(await client.put("rec", key, bodyOf(key)), "ok");
     for (const key of SMALL) assertEquals(await client.put("files", key, bodyOf(key)), "ok");
     if (!isUpgrade) await until(() => existsSync(`${dataDir}/.index/sums.db`), "the sums");
+    await program.stop(canGrow ? signal : "SIGTERM");
+  }
+  if (!canGrow && signal === "SIGKILL") {
+    await using program = await start(isUpgrade ? release : undefined);
+    using client = new ObjectClient(program);
+    for (const key of SMALL.slice(-20)) {
+      assertEquals(await client.put("files", key, bodyOf(key)), "ok");
+    }
     await program.stop(signal);
   }
   const { fill, file } = fillDisk(disk.path);
@@ -106,6 +118,16 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
     if (signal === "SIGTERM") assertEquals(code, 0, stderr);
   }
   fill();
+  if (!canDelete) {
+    const words = [
+      `--data-dir=${dataDir}`,
+      "--host=127.0.0.1",
+      "--port=0",
+      "--buckets=rec:size=9M",
+    ];
+    const { stderr } = await runProgram(words, {}, UNPRIVILEGED);
+    assertStringIncludes(stderr, `the disk that holds ${dataDir} is full: free some space`);
+  }
   await using program = await start();
   await serve(program, 5);
 

@@ -89,7 +89,13 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
       usesFileThread: hasCoreForFiles(config) && !isMemoryTight(),
     }),
   );
-  await createBuckets(store, config, log);
+  await createBuckets(store, config, log).catch((cause) => {
+    if (!isDiskFull(cause)) throw cause;
+    throw new StartError(
+      `the changes to --buckets cannot be applied, because the disk that holds ${config.dataDir} is full: free some space, or start with the earlier settings`,
+      { cause },
+    );
+  });
   const { index, listeners } = store;
   const { integrity } = index;
   // The status must also work after the working directory has been removed.

@@ -66,6 +66,8 @@ export class Journal {
    * from the catalog.
    */
   readonly #planned = new Set<string>();
+  /** The directories of replayed entries that are not in the catalog yet. */
+  #replayed: [bucket: string, prefix: string, path: string][] = [];
   #settleTimer: ReturnType<typeof setTimeout> | undefined;
   #isClosing = false;
 
@@ -252,12 +254,8 @@ export class Journal {
     const rows = catalog.read.listJournal();
     if (rows.length === 0) return;
     const folders = await glance(() => rows.map((row) => this.#foldersOf(row)));
-    await catalog.transact((change) =>
-      rows.forEach((row, at) => this.#addFolders(change, row, folders[at] ?? []))
-    ).catch((error) => {
-      // The next start repeats this, because a full disk lets no entry settle either.
-      if (!isDiskFull(error)) throw error;
-    });
+    rows.forEach((row, at) => this.#noteFolders(row, folders[at] ?? []));
+    await this.#recordReplayed();
     const entries = rows.map(journalEntry);
     for (const entry of entries) this.#entries.add(entry);
     this.#materializer.resume(entries);
@@ -291,15 +289,27 @@ export class Journal {
     return mayCreate ? foldersOf(this.#options.tree, bucket, key) : [];
   }
 
-  /** Makes the next listing scan the directories, and removes an unfinished file from each. */
-  #addFolders(change: CatalogChange, { bucket, action }: JournalRow, paths: string[]): void {
+  /** Notes the directories of a replayed entry, and removes an unfinished file from each. */
+  #noteFolders({ bucket, action }: JournalRow, paths: string[]): void {
     const { tree } = this.#options;
     // On a separate disk, that file is left to the scan, because the start must not wait for it.
     const isCleaned = (action === "write" || action === "move") && !tree.disks.isSeparate(bucket);
     for (const path of paths) {
       if (isCleaned) removeNewFile(tree, bucket, path);
       const prefix = directoryToPrefix(path);
-      if (prefix !== undefined) change.addDirectory(bucket, prefix, path);
+      if (prefix !== undefined) this.#replayed.push([bucket, prefix, path]);
+    }
+  }
+
+  /** Makes the next listing scan those directories. On a full disk, they wait for the next call. */
+  async #recordReplayed(): Promise<void> {
+    try {
+      await this.#options.catalog.transact((change) => {
+        for (const directory of this.#replayed) change.addDirectory(...directory);
+      });
+      this.#replayed = [];
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
     }
   }
 
@@ -357,6 +367,10 @@ export class Journal {
    */
   async #settleAgain(): Promise<void> {
     const settler = this.#settler;
+    if (this.#replayed.length > 0) {
+      await this.#recordReplayed()
+        .catch((error) => this.#options.onFault("recording directories", error));
+    }
     this.#materializer.retryFailed();
     while (settler.size > 0 && (this.#hasSettleBacklog() || settler.isQuiet) && !this.#isClosing) {
       const before = settler.size;
