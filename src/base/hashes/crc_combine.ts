@@ -16,15 +16,18 @@ export interface CrcPiece {
   readonly size: number;
 }
 
+/** The `squares` of `powerOfBytes`, which depend only on the kind. */
+const squaresByKind = new WeakMap<CrcKind, bigint[]>();
+
 /**
  * Returns the CRC of the concatenated pieces, or 0 if there are none. Consecutive pieces of equal
  * size, as in a typical multipart upload, reuse one shift factor.
  */
 export function combineCrcs(kind: CrcKind, pieces: readonly CrcPiece[]): bigint {
-  const squares: bigint[] = [one(kind) >> 8n];
-  let combined = 0n;
+  const squares = squaresByKind.getOrInsertComputed(kind, () => [one(kind) >> 8n]);
+  let combined = pieces[0]?.crc ?? 0n;
   let shift = { size: 0, factor: one(kind) };
-  for (const { crc, size } of pieces) {
+  for (const { crc, size } of pieces.slice(1)) {
     if (size !== shift.size) shift = { size, factor: powerOfBytes(kind, size, squares) };
     combined = multiply(kind, combined, shift.factor) ^ crc;
   }
