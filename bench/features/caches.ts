@@ -16,13 +16,13 @@ export const CACHES: Suite = {
   operations: [{
     name: "get-small",
     title: "GET of 1 KiB",
-    count: 4000,
-    isRead: true,
+    count: 6000,
+    restMs: LAST_USE_REST_MS, // Both rows then include the same idle time.
     prepare: gets(KiB, ENTRIES),
   }, {
     name: "cache-hit",
     title: "A cache's hit of 1 KiB, to that GET",
-    count: 4000,
+    count: 6000,
     restMs: LAST_USE_REST_MS,
     reference: "get-small",
     async prepare(session) {
