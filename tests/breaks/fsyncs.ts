@@ -501,7 +501,7 @@ export const FSYNCS: readonly Break[] = [
   {
     name: "a noncurrent version is not synced",
     file: "standalone/files/version_files.ts",
-    change: ["await this.#files.sync(name);", ""],
+    change: ["this.#files.sync(name),", ""],
     caughtBy: [
       "faults/durability/file_store.test.ts",
       "a noncurrent version is durable when its successor is acknowledged",

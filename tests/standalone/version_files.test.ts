@@ -1,4 +1,4 @@
-/** Tests the copy of a noncurrent version on a file system without hard links. */
+/** Tests how the file of a noncurrent version is copied and synced. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
@@ -9,6 +9,7 @@ import { VersionFiles } from "../../src/standalone/files/version_files.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { newVersionId } from "../../src/store/version_id.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 Deno.test("versions: a failed copy leaves no temp file", async () => {
   await using temp = await TempDir.make();
@@ -64,4 +65,36 @@ Deno.test("versions: a copy does not get the mode of a folder that replaces its 
   const id = newVersionId(1, undefined, systemRandom);
   await versions.keep("bucket", "key", id, () => true);
   assertEquals(files.findAccess(versions.find("bucket", "key", id).path).mode, 0o600);
+});
+
+Deno.test("versions: a file is not kept in a folder whose name another call has yet to sync", async () => {
+  await using temp = await TempDir.make();
+  const root = `${temp.path}/.versions/bucket`;
+  const [first, later] = [Promise.withResolvers(), Promise.withResolvers()];
+  const asked = [];
+  const sync = (path) => {
+    const gate = asked.includes(root) ? later : first;
+    asked.push(path);
+    return path === root ? gate.promise : Promise.resolve();
+  };
+  const files = { ...diskFiles, sync };
+  const tree = openFileTree({ dataDir: temp.path, files, clock: systemClock, random: systemRandom });
+  const writer = new TreeWriter(tree);
+  writer.makeBucket("bucket");
+  const versions = new VersionFiles(tree);
+  const id = newVersionId(1, undefined, systemRandom);
+  const keep = (key) => {
+    writer.write("bucket", key, Uint8Array.of(1), 0);
+    return versions.keep("bucket", key, id, () => true);
+  };
+  const a = keep("a");
+  await until(() => asked.includes(root), "the first sync of the root");
+  const b = keep("new/b");
+  await until(() => asked.includes(`${root}/new/%~=b`), "the syncs of b");
+  first.resolve();
+  await a;
+  const c = keep("new/c");
+  await until(() => asked.includes(`${root}/new/%~=c`), "the syncs of c");
+  later.reject(new Error("EIO"));
+  await Promise.all([b, c].map((keeping) => assertRejects(() => keeping, Error, "EIO")));
 });

@@ -8,7 +8,7 @@
  * at a path that is about to be overwritten.
  */
 
-import { allSettled } from "../../base/async/concurrency.ts";
+import { allSettled, eachLimited } from "../../base/async/concurrency.ts";
 import { applyAccess, makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
   type FileAccess,
@@ -51,6 +51,9 @@ interface VersionLink {
 
 export const VERSION_STEPS = [linkVersion, endVersionCopy, protectVersions, removeVersionFolders];
 
+/** A version usually changes two directories: that of its key, and the parent. */
+const FOLDER_SYNC_CONCURRENCY = 2;
+
 /** The properties of a file that its copy must be given. */
 interface Attributes {
   readonly mtimeMs: number;
@@ -63,8 +66,8 @@ export class VersionFiles {
   readonly #isStrict: boolean;
   /** The running calls of `keep`. A file counts as retained only when its call has succeeded. */
   readonly #keeping = new Map<string, Promise<void>>();
-  /** The directories that are not known to be durable. */
-  readonly #unsynced = new Set<string>();
+  /** The directories that are not known to be durable, with the link that changed each last. */
+  readonly #unsynced = new Map<string, VersionLink>();
   /** The places where `keep` has failed, and may still have left a file that is not durable. */
   readonly #unfinished = new Set<string>();
 
@@ -95,24 +98,37 @@ export class VersionFiles {
     // No change of a newer version can be queued before this step.
     const link = await this.#tree.run(bucket, linkVersion, bucket, key, id, isRetry);
     if (link !== undefined) {
-      if (this.#isStrict) { for (const folder of link.changed) this.#unsynced.add(folder); }
+      if (this.#isStrict) { for (const folder of link.changed) this.#unsynced.set(folder, link); }
       const isThere = !link.source || await this.#copy(bucket, link.source, link.name, isStill);
       if (isThere && this.#isStrict) await this.#syncOrRemove(bucket, link);
     }
     this.#unfinished.delete(place);
   }
 
-  /** Makes a new version file durable. On failure it is removed, so that a retry recreates it. */
-  async #syncOrRemove(bucket: string, { name, changed }: VersionLink): Promise<void> {
+  /**
+   * Makes a new version file durable. On failure it is removed, so that a retry recreates it.
+   *
+   * The syncs need no order, because the system may store a name before any of them. They start
+   * together, so the versions of one commit group share the sync of their parent directory.
+   */
+  async #syncOrRemove(bucket: string, link: VersionLink): Promise<void> {
+    const { name, changed } = link;
     // An earlier call may have created a parent directory without making it durable.
     const parents = parentsOf(name).filter((folder) => this.#unsynced.has(folder));
-    const folders = new Set([...changed, ...parents]);
+    const folders = [...new Set([...changed, ...parents])];
+    const syncFolder = async (folder: string): Promise<void> => {
+      const last = this.#unsynced.get(folder);
+      await this.#tree.folderSyncs.sync(folder);
+      // The sync may have missed a link that was made meanwhile.
+      if (this.#unsynced.get(folder) === last) this.#unsynced.delete(folder);
+    };
     try {
-      await this.#files.sync(name);
-      for (const folder of folders) await this.#tree.folderSyncs.sync(folder);
-      for (const folder of folders) this.#unsynced.delete(folder);
+      await allSettled([
+        this.#files.sync(name),
+        eachLimited(folders, FOLDER_SYNC_CONCURRENCY, syncFolder),
+      ]);
     } catch (error) {
-      for (const folder of folders) this.#unsynced.add(folder);
+      for (const folder of folders) this.#unsynced.set(folder, link);
       await this.#tree.run(bucket, removeFile, name);
       throw error;
     }
@@ -162,14 +178,17 @@ export class VersionFiles {
     return { mtimeMs: stat.mtimeMs, access };
   }
 
-  /** Returns the absolute path and status of a version's file, or undefined if it is missing. */
-  find(bucket: string, key: string, id: string): VersionFile | undefined {
+  /**
+   * Returns the absolute path and status of a version's file, or undefined if it is missing. See
+   * `Files.stat` for `isHint`.
+   */
+  find(bucket: string, key: string, id: string, isHint = false): VersionFile | undefined {
     // Both forms are checked, because the data directory may come from another system.
     const folders = new Set([keyToAliasPath(key), keyToPortablePath(key)]);
     for (const root of rootsOf(this.#tree, bucket)) {
       for (const folder of folders) {
         const path = `${root}/${folder}/${id}`;
-        const stat = this.#files.stat(path);
+        const stat = this.#files.stat(path, isHint);
         if (stat?.kind === "file") return { root, path, stat };
       }
     }
@@ -318,7 +337,9 @@ export class VersionFiles {
   #makeFolders(root: string, folder: string): string[] {
     const own = [parentOf(root), root];
     const paths = [...own, ...[...parentsOf(folder), folder].map((name) => `${root}/${name}`)];
+    // Most of them exist, and a lookup costs a fifth of a failed attempt to create one.
     const make = (path: string): boolean =>
+      this.#files.stat(path, true)?.kind !== "directory" &&
       this.#files.makeDirectory(path, own.includes(path) ? PRIVATE_FOLDER : undefined);
     return paths.filter(make).map(parentOf);
   }
@@ -338,7 +359,8 @@ function linkVersion(
   const found = tree.findFile(bucket, key);
   if (found === undefined) return undefined;
   const versions = new VersionFiles(tree);
-  const kept = versions.find(bucket, key, id);
+  // If a failing disk hides the version's file, the version only gets the same bytes again.
+  const kept = versions.find(bucket, key, id, true);
   if (kept !== undefined && !isRetry) return undefined;
   const { name, changed } = kept
     ? { name: kept.path, changed: [] }

@@ -241,3 +241,18 @@ Deno.test("the file of a superseded write stays until its successor is durable",
   }, "a superseded write");
   assertEquals([...wereSynced], [true]);
 });
+
+Deno.test("versions that are kept together are each durable, and share their parent's syncs", async () => {
+  await using world = await openStore();
+  const { disk, dataDir, store } = world;
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  const keys = Array.from({ length: 24 }, (_, n) => `new/folder/${n}`);
+  const stored = await Promise.all(keys.map((key) => put(store, key, key)));
+  await world.settle();
+  const parent = `${dataDir}/.versions/${BUCKET}/new/folder`;
+  await Promise.all(stored.map(async ({ key, versionId }, n) => {
+    await (n % 2 === 0 ? store.delete(at(key)) : put(store, key, "next"));
+    disk.assertDurable(`${parent}/%~=${n}/${versionId}`);
+  }));
+  assert(disk.synced.filter((path) => path === parent).length < keys.length);
+});
