@@ -3,11 +3,14 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
 import { S3Error } from "../../src/base/errors.ts";
+import { openDatabase } from "../../src/base/disk/database.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
 import { openFileTree } from "../../src/standalone/files/file_tree.ts";
 import { TreeWriter } from "../../src/standalone/files/tree_writer.ts";
 import { VersionFiles } from "../../src/standalone/files/version_files.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { newVersionId } from "../../src/store/version_id.ts";
+import { at, BUCKET, createBucket, put, readText } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -78,7 +81,12 @@ Deno.test("versions: a file is not kept in a folder whose name another call has 
     return path === root ? gate.promise : Promise.resolve();
   };
   const files = { ...diskFiles, sync };
-  const tree = openFileTree({ dataDir: temp.path, files, clock: systemClock, random: systemRandom });
+  const tree = openFileTree({
+    dataDir: temp.path,
+    files,
+    clock: systemClock,
+    random: systemRandom,
+  });
   const writer = new TreeWriter(tree);
   writer.makeBucket("bucket");
   const versions = new VersionFiles(tree);
@@ -97,4 +105,36 @@ Deno.test("versions: a file is not kept in a folder whose name another call has 
   await until(() => asked.includes(`${root}/new/%~=c`), "the syncs of c");
   later.reject(new Error("EIO"));
   await Promise.all([b, c].map((keeping) => assertRejects(() => keeping, Error, "EIO")));
+});
+
+Deno.test("versions: a delete marker takes two transactions, and creates one folder", async () => {
+  await using temp = await TempDir.make();
+  const calls = [];
+  const makeDirectory = (path, mode) => (calls.push("mkdir"), diskFiles.makeDirectory(path, mode));
+  await using store = await openFileStore({
+    dataDir: temp.path,
+    durability: "strict",
+    files: { ...diskFiles, makeDirectory },
+    openDatabase(path) {
+      const database = openDatabase(path);
+      return {
+        exec: (sql) => (calls.push(sql), database.exec(sql)),
+        prepare: (sql) => database.prepare(sql),
+        close: () => database.close(),
+      };
+    },
+  });
+  await createBucket(store, BUCKET);
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  for (const text of ["first", "second"]) await put(store, "other", text);
+  const { versionId } = await put(store, "a", "kept");
+  await store.index.tree.flush();
+  calls.length = 0;
+  await store.delete(at("a"));
+  assertEquals(calls.filter((call) => /^(COMMIT|mkdir)$/.test(call)), [
+    "COMMIT",
+    "mkdir",
+    "COMMIT",
+  ]);
+  assertEquals(await readText(store, "a", versionId), "kept");
 });

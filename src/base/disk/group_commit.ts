@@ -385,6 +385,7 @@ export class GroupCommit {
    * CPU busy, so it is capped even after a slow sync.
    */
   async #gather(): Promise<void> {
+    if (this.statements.writes === this.#writesAtBegin) return; // There is no sync to share.
     const { changes, endMs, tookMs } = this.#last;
     const nowMs = performance.now();
     if (nowMs > endMs + tookMs) return; // Those clients have had enough time.

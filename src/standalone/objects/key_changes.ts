@@ -63,12 +63,11 @@ export type ChangeTarget = VersionAddress & { readonly uploadId?: string };
 
 /**
  * Aborts an attempt before its first write, because asynchronous work must be done outside the
- * transaction first.
+ * transaction first. It is no Error, because most changes in a versioned bucket throw one, and would
+ * pay for its stack trace.
  */
-class PreparationNeeded extends Error {
-  constructor(readonly prepare: () => Promise<unknown>) {
-    super("the change needs preparation outside the transaction");
-  }
+class PreparationNeeded {
+  constructor(readonly prepare: () => Promise<unknown>) {}
 }
 
 /** The results of the work that was done outside the transaction for one change. */
@@ -146,6 +145,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   readonly #bucket: BucketRow;
   #bucketInfo: BucketInfo | undefined;
   #row: ObjectRow | "unread" | undefined = "unread";
+  #located: ReturnType<FileReconciler["locateIn"]> | "unread" = "unread";
   #versionId: string | undefined;
   /** The object that a served folder had before this change. */
   #previous: { readonly row: ObjectRow; readonly parts: string | null } | undefined;
@@ -395,10 +395,12 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     else throw new TypeError("the blob belongs to another version");
   }
 
+  /** Compares the key's row with its file, once for each attempt and before the slot is written. */
   #locate(): ReturnType<FileReconciler["locateIn"]> {
+    if (this.#located !== "unread") return this.#located;
     try {
       const { bucket, key } = this.#target;
-      return this.#context.tree.disks.of(bucket).measure(
+      return this.#located = this.#context.tree.disks.of(bucket).measure(
         0,
         () => this.#context.reconciler.locateIn(this.#change, bucket, key),
       );
@@ -455,7 +457,9 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const { bucket, key } = row;
     const { catalog, journal, versions } = this.#context;
     const id = row.version ?? placeOfNull(row, catalog.read.findLastVersion(bucket, key)?.id);
-    await catalog.transact(() => {}); // Waits until the version itself is durable.
+    // The version is durable, because the attempt that read it has ended. Its own request must
+    // still schedule a pending entry.
+    if (journal.findPending(bucket, key) !== undefined) await catalog.transact(() => {});
     const isNewest = (): boolean => {
       const newest = catalog.read.findHotObject(bucket, key)?.row;
       return newest !== undefined && identityOf(newest) === identityOf(row);
