@@ -73,7 +73,8 @@ Deno.test("versions: a copy does not get the mode of a folder that replaces its 
 Deno.test("versions: a file is not kept in a folder whose name another call has yet to sync", async () => {
   await using temp = await TempDir.make();
   const root = `${temp.path}/.versions/bucket`;
-  const [first, later] = [Promise.withResolvers(), Promise.withResolvers()];
+  const first = Promise.withResolvers();
+  const later = Promise.withResolvers();
   const asked = [];
   const sync = (path) => {
     const gate = asked.includes(root) ? later : first;
