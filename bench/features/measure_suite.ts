@@ -5,8 +5,8 @@ import type { Run } from "../harness/run.ts";
 import { startAll } from "../harness/servers.ts";
 import type { Subject } from "../harness/subject.ts";
 import { SHARED_REST_MS_MAX, takeTurns } from "../harness/turns.ts";
-import type { Operation, Suite, Task } from "./operation.ts";
-import { runTasks, Session } from "./session.ts";
+import type { Operation, Suite } from "./operation.ts";
+import { runTasks, Session, type Task } from "./session.ts";
 
 /** The share of the tasks that runs before the measurement, so that V8 has compiled their code. */
 const WARM_UP_SHARE = 1 / 5;

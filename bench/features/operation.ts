@@ -2,10 +2,7 @@
 
 import type { Peer } from "../harness/peers.ts";
 import type { Run } from "../harness/run.ts";
-import type { Session } from "./session.ts";
-
-/** One repetition of an operation. It throws if the server's answer is wrong. */
-export type Task = () => Promise<unknown>;
+import type { Session, Task } from "./session.ts";
 
 export interface Operation {
   /** The name for `--only` and the results file. Related rows share a prefix. */

@@ -7,7 +7,9 @@ import { makeBody } from "../harness/objects.ts";
 import { type Draft, type Payload, signHeaders, targetOf, toPayload } from "../harness/requests.ts";
 import type { Run } from "../harness/run.ts";
 import type { Subject } from "../harness/subject.ts";
-import type { Task } from "./operation.ts";
+
+/** One repetition of an operation. It throws if the server's answer is wrong. */
+export type Task = () => Promise<unknown>;
 
 export interface Answer {
   readonly headers: Headers;

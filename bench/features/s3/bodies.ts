@@ -7,8 +7,8 @@ import { amzDate, scopeOf, signerOf } from "../../../tests/contract/http_store/s
 import { type Header, joinBytes, latin1 } from "../../../tests/support/clients/raw_request.ts";
 import { NO_PAYLOAD, signHeaders } from "../../harness/requests.ts";
 import { singleServers } from "../deployments.ts";
-import type { Suite, Task } from "../operation.ts";
-import type { Session } from "../session.ts";
+import type { Suite } from "../operation.ts";
+import type { Session, Task } from "../session.ts";
 import { puts } from "./transfers.ts";
 
 const BODY_BYTES = 8 * MiB;

@@ -4,8 +4,8 @@ import { KiB, MiB } from "../../../src/base/limits.ts";
 import { readElement } from "../../harness/client.ts";
 import type { Payload } from "../../harness/requests.ts";
 import { singleServers } from "../deployments.ts";
-import type { Operation, Suite, Task } from "../operation.ts";
-import { runTasks, type Session, textPayload } from "../session.ts";
+import type { Operation, Suite } from "../operation.ts";
+import { runTasks, type Session, type Task, textPayload } from "../session.ts";
 
 interface Upload {
   /** Uploads a part, and remembers its ETag. */
