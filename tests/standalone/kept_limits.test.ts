@@ -1,7 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { DAY_MS } from "../../src/base/quantities.ts";
-import { type KeptTime, stampOf } from "../../src/standalone/maintenance/kept_folder.ts";
-import { limitOf, selectKept } from "../../src/standalone/maintenance/kept_limits.ts";
+import {
+  KEPT_CATALOG,
+  type KeptTime,
+  stampOf,
+} from "../../src/standalone/maintenance/kept_folder.ts";
+import { limitOf, selectKept, withEmptied } from "../../src/standalone/maintenance/kept_limits.ts";
 
 const GB = 1e9;
 
@@ -76,4 +80,27 @@ Deno.test("no file is kept without the catalog of its time", () => {
   const files = [fileOf("/b/secret", 1), fileOf("/.index/catalog.db", 5)];
   const times = [{ stamp: stampOf(0), backupBytes: 6, files }];
   assertEquals([4, 6].map((bytes) => selectKept(times, () => bytes).size), [0, 2]);
+});
+
+/** Returns what stays of the files, oldest time first, when 100 GB are free on the server's disk. */
+function keptOfEmptied(...losses: Record<string, number>[]): string[] {
+  const times = losses.map((sizes, night) => ({
+    stamp: stampOf(night * DAY_MS),
+    backupBytes: 0,
+    emptied: ["photos"],
+    files: Object.entries(sizes).map(([path, size]) => fileOf(path, size * GB)),
+  }));
+  const disk = { backupBytes: 30 * GB, freeBytes: 100 * GB, isServerDisk: true };
+  const kept = withEmptied(times, selectKept(times, limitOf(times, disk)), disk);
+  return [...kept].map(({ path }) => path).sort();
+}
+
+Deno.test("an emptied bucket's encrypted files stay with their catalog", () => {
+  const kept = keptOfEmptied({ "/photos/a": 20, [KEPT_CATALOG]: 1 }, { "/other/b": 10 });
+  assertEquals(kept, [KEPT_CATALOG, "/other/b", "/photos/a"]);
+});
+
+Deno.test("smaller removals do not displace the files that their bucket has lost", () => {
+  const dumps = [1, 2, 3].map((night) => ({ [`/photos/dump${night}`]: 6 }));
+  assertEquals(keptOfEmptied({ "/photos/a": 20 }, ...dumps), ["/photos/a", "/photos/dump3"]);
 });

@@ -75,9 +75,8 @@ export class KeptFiles {
     for (const [index, time] of found.entries()) found[index] = await this.#withHashes(time);
     const { times: absent, backupBytes } = await this.#withoutArrived(found);
     const disk = { backupBytes, ...this.#measureDisk(found) };
-    const selected = selectKept(absent, limitOf(absent, disk));
-    const times = await Array.fromAsync(absent, (time) => this.#markEmptied(time, selected));
-    const kept = withEmptied(times, selected, disk);
+    const times = await Array.fromAsync(absent, (time) => this.#markEmptied(time, disk));
+    const kept = withEmptied(times, selectKept(times, limitOf(times, disk)), disk);
     const evicted = [...keeping.evicted];
     let added = 0;
     for (const time of times) {
@@ -94,10 +93,14 @@ export class KeptFiles {
     return { files: kept.size, bytes: sumBytes([...kept]), added, evicted };
   }
 
-  /** Names the buckets that this run finds emptied, if the usual limits cannot hold their files. */
-  async #markEmptied(time: KeptTime, selected: ReadonlySet<KeptFile>): Promise<KeptTime> {
+  /**
+   * Names the buckets that this run finds emptied, if the allowance cannot hold their files. The
+   * space by which the backup has shrunk does not count, because new files may take it later.
+   */
+  async #markEmptied(time: KeptTime, disk: BackupDisk): Promise<KeptTime> {
     if (time.stamp !== this.#stamp) return time;
-    const dropped = new Set(time.files.filter((it) => !selected.has(it)).map(({ from }) => from));
+    const allowed = selectKept([time], limitOf([{ ...time, backupBytes: 0 }], disk));
+    const dropped = new Set(time.files.filter((it) => !allowed.has(it)).map(({ from }) => from));
     if (dropped.size === 0) return time;
     const emptied = await this.#options.losses.findEmptied((path) => dropped.has(path));
     return { ...time, emptied: [...emptied.keys()] };

@@ -39,7 +39,7 @@ export interface KeptRecord {
   readonly keepMs?: number;
   /** Whether the files were objects of the previous backup, and not among its kept files. */
   readonly isNew: boolean;
-  /** The buckets that were emptied by hand, and whose files exceeded the usual limits. */
+  /** The buckets that were emptied by hand, and whose files exceeded the allowance. */
   readonly emptied?: readonly string[];
   /** The hash and the modification time of each file when it was first kept, by path. */
   readonly hashes: Readonly<Record<string, readonly [hash: string, mtimeMs: number]>>;

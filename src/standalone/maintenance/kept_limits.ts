@@ -66,29 +66,59 @@ export function selectKept(times: readonly KeptTime[], limit: KeptLimit): Set<Ke
 }
 
 /**
- * Adds the files that each bucket lost when it was last emptied by hand, even if new files have
- * taken their place. A job that replaces its output every night thus costs one output, and never
- * displaces the files of another bucket.
+ * Adds the files that each bucket lost when it was emptied by hand, even if new files have taken
+ * their place. Those of one time may take half of the space that the other kept files leave. A job
+ * that replaces its output every night thus costs one output, and displaces no other kept file.
  */
 export function withEmptied(
   times: readonly KeptTime[],
   selected: ReadonlySet<KeptFile>,
   disk: BackupDisk,
 ): Set<KeptFile> {
-  const lastTimes = new Map<string, KeptTime>();
-  for (const time of times) time.emptied?.forEach((bucket) => lastTimes.set(bucket, time));
+  const chosen = chooseEmptied(times, selected);
   const kept = new Set(selected);
-  let bytes = sumBytes([...kept]);
   for (const time of times) {
-    for (const file of time.files) {
-      const [, bucket = ""] = file.path.split("/");
-      if (kept.has(file) || lastTimes.get(bucket) !== time) continue;
-      if (bytes + file.stat.size > ceilingOf(disk)) continue;
+    const lost = time.files.filter((file) => chosen.get(bucketOf(file)) === time);
+    if (lost.length === 0) continue;
+    // Encrypted files cannot be read without the catalog of their time.
+    const files = [...time.files.filter(({ path }) => path === KEPT_CATALOG), ...lost];
+    let bytes = sumBytes(files.filter((file) => kept.has(file)));
+    const freeBytes = disk.freeBytes - sumBytes([...kept]) + bytes;
+    const bytesMax = ceilingOf({ ...disk, freeBytes });
+    for (const file of files) {
+      if (kept.has(file) || bytes + file.stat.size > bytesMax) continue;
       bytes += file.stat.size;
       kept.add(file);
     }
   }
   return kept;
+}
+
+/**
+ * Returns for each emptied bucket the one time that may exceed the usual limits. That is the last
+ * of `times` if it needs to, and otherwise the time of the largest loss that does.
+ */
+function chooseEmptied(
+  times: readonly KeptTime[],
+  selected: ReadonlySet<KeptFile>,
+): Map<string, KeptTime> {
+  const chosen = new Map<string, KeptTime>();
+  const largest = new Map<string, number>();
+  for (const time of times) {
+    for (const bucket of time.emptied ?? []) {
+      const files = time.files.filter((file) => bucketOf(file) === bucket);
+      const bytes = sumBytes(files);
+      if (files.every((file) => selected.has(file))) continue;
+      if (time !== times.at(-1) && bytes < (largest.get(bucket) ?? 0)) continue;
+      chosen.set(bucket, time);
+      largest.set(bucket, bytes);
+    }
+  }
+  return chosen;
+}
+
+function bucketOf({ path }: KeptFile): string {
+  return path.split("/")[1] ?? "";
 }
 
 /** A clean-up must make room for uploads, and an unfinished copy needs room for its own rest. */

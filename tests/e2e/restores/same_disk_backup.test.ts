@@ -198,6 +198,18 @@ for (const kind of KINDS) {
     }
   });
 
+  Deno.test(`${kind} that is refilled a night later keeps its files`, options, async () => {
+    await using it = await open(kind);
+    const keys = keysOf(8);
+    it.add(keys, 2);
+    await it.backUp();
+    it.remove(keys);
+    await it.backUp();
+    it.add(["video"], 16);
+    await it.backUp();
+    assertEquals(it.kept(), keys);
+  });
+
   Deno.test(`a nightly dump into ${kind} keeps the one before it`, options, async () => {
     await using it = await open(kind);
     for (const night of [1, 2, 3, 4]) {
@@ -238,6 +250,22 @@ Deno.test("a dump does not displace the files that another bucket has lost", opt
     Deno.removeSync(dumpOf(night - 1));
     await it.backUp();
     assertEquals(it.kept(), keys);
+  }
+});
+
+Deno.test("a clean-up through S3 does not stop the backup of a dump", options, async () => {
+  await using it = await open("an ordinary bucket");
+  const keys = keysOf(13);
+  const dumpOf = (night: number) => `${it.disk}/data/dumps/${night}`;
+  await it.upload(keys, 2);
+  Deno.writeFileSync(dumpOf(0), new Uint8Array(6 * MiB).fill(100));
+  await it.backUp();
+  for (const key of keys) await it.must("DELETE", `/photos/${key}`);
+  for (const night of [1, 2]) {
+    Deno.writeFileSync(dumpOf(night), new Uint8Array(6 * MiB).fill(100 + night));
+    Deno.removeSync(dumpOf(night - 1));
+    await it.backUp();
+    assertEquals([it.kept(), readdirSync(`${it.to}/dumps`)], [keys, [`${night}`]]);
   }
 });
 
