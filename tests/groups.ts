@@ -37,7 +37,6 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   releases: inFolder(
     "e2e/upgrades",
     "cache_upgrade",
-    "released_lifecycle",
     "released_node",
     "replication_upgrade",
     "stopped_upgrade",

@@ -135,7 +135,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
     ...NODE,
   }),
   row("POST", "nodes/remove", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
-  // Releases before 0.9.0 lack this path, so they cannot take a drain for an immediate eviction.
+  // `zs3 nodes remove` calls this path, also that of the previous release.
   row("POST", "nodes/drain", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
   row("GET", "nodes/removal", ADMIN, ofNode(node.readRemoval), { name: "RemoveNode", ...NODE }),
   row("POST", "nodes/confirm", COMMAND, ofNode(node.confirm), { name: "ConfirmCluster", ...NODE }),

@@ -29,15 +29,15 @@ export const GUARDS: readonly Break[] = [
   },
   {
     name: "the handshake accepts an older member",
-    file: "cluster/transport/http_transport.ts",
-    change: ["welcome.protocols.newest < PROTOCOLS.newest", "false"],
-    caughtBy: ["server/start_checks.test.ts", "beside an older member"],
+    file: "cluster/transport/hello.ts",
+    change: ["newest < ours.oldest", "false"],
+    caughtBy: ["cluster/transport/parts.test.ts", "protocol compatibility"],
   },
   {
     name: "a peer accepts the view of an older member",
     file: "cluster/peers/membership/gossip.ts",
-    change: ['!isCount(data["schema"])', "false"],
-    caughtBy: ["cluster/peers/cluster_id.test.ts", "the view of a release before 0.9.0"],
+    change: [" ?? await this.#askVersion(from)", ""],
+    caughtBy: ["cluster/peers/cluster_id.test.ts", "whose view lacks its version"],
   },
   {
     name: "a node migrates PostgreSQL beside an older one",

@@ -90,22 +90,20 @@ Deno.test("a table that is wider than the terminal becomes a list", () => {
   );
 });
 
-Deno.test("zs3 help prints a page for every topic of a release", async () => {
-  const released = `access appliance backup buckets caches clients clusters completeness console
+Deno.test("zs3 help prints a page for the topics that released manuals name", async () => {
+  const released = `access appliance backup buckets caches clients clusters console
     copies deduplication disks encryption files guarantees import installation integrity kubernetes
-    limits metrics minio minio_admin minio_data minio_settings mirror operations
+    limits metrics minio minio_admin minio_settings mirror
     postgresql providers python replication replication_reference s3_behavior
     s3_operations settings sign_on sts testing troubleshooting upgrades`;
   for (const topic of released.split(/\s+/)) {
     assert((await help("help", topic)).startsWith("# "), topic);
   }
-  const operations = await help("help", "operations");
-  for (const heading of ["## TLS", "## Alerts"]) assertStringIncludes(operations, heading);
 });
 
 Deno.test("zs3 help accepts other spellings and commands, and suggests a topic", async () => {
   assertEquals(await help("help", "S3-Operations.md"), await help("help", "s3_operations"));
-  assertEquals(await help("help", "minio_data"), await help("help", "import"));
+  assertEquals(await help("help", "backups"), await help("help", "backup"));
   assertEquals(await help("help", "doctor"), await help("doctor", "--help"));
   assertEquals(await help("help", "rm-minio"), await help("rm-minio", "--help"));
   await assertRejects(() => help("help", "setings"), UsageError, "did you mean settings?");

@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
-import { COMMITS, type Version } from "../support/releases/last_release.ts";
+import { COMMITS, LAST_RELEASE } from "../support/releases/last_release.ts";
 
 const NODE = { id: "0123456789", address: "a:1", silentSeconds: 4, missingCopies: null };
 
 for (
   const [node, shown] of [
     [
-      { ...NODE, state: "settled", freeBytes: 5e9 },
+      { ...NODE, state: "settled", isReachable: true, freeBytes: 5e9 },
       "  a:1  01234567  active  copies to make unknown  5.0 GB left",
     ],
     [
@@ -16,7 +16,7 @@ for (
     ],
     [{ ...NODE, state: "settled", freeBytes: null }, "  a:1  01234567  unreachable for 4 seconds"],
     [
-      { ...NODE, state: "settled", missingCopies: 1, freeBytes: 5e9 },
+      { ...NODE, state: "settled", isReachable: true, missingCopies: 1, freeBytes: 5e9 },
       "  a:1  01234567  active  1 copy to make  5.0 GB left",
     ],
   ] as const
@@ -57,40 +57,17 @@ for (
 }
 
 /** The fixtures are the `/_zs3/status` responses of a one-node cluster of each release. */
-function showRelease(release: Version, isJson: boolean) {
-  const file = new URL(`../fixtures/status/${COMMITS[release]}.json`, import.meta.url);
+function showLastRelease() {
+  const file = new URL(`../fixtures/status/${COMMITS[LAST_RELEASE]}.json`, import.meta.url);
   const status = JSON.parse(Deno.readTextFileSync(file));
   const lines: string[] = [];
-  return { status, lines, code: showStatus(status, isJson, (line) => lines.push(line)) };
+  return { status, lines, code: showStatus(status, false, (line) => lines.push(line)) };
 }
 
-Deno.test("zs3 status shows a node of 0.1.0, which reports no problems, as unverified", () => {
-  const { code, lines } = showRelease("0.1.0", false);
-  assertEquals([code, ...lines], [
-    1,
-    "zs3 of an unknown version",
-    "  this server does not count the objects",
-    "  127.0.0.1:42905  settled",
-    "! this node is too old to report its problems: upgrade it, or ask a newer node",
-  ]);
-  const json = showRelease("0.1.0", true);
-  assertEquals(json.lines, [JSON.stringify(json.status)]);
-});
-
-Deno.test("zs3 status shows a node of 0.2.0, which reports no jobs", () => {
-  const { status, lines } = showRelease("0.2.0", false);
-  assertEquals(lines, [
-    "zs3 0.1.0, a cluster of 1 node",
-    "  0 objects of 0 bytes in 0 buckets, counted at an unknown time",
-    "  127.0.0.1:34717  570c72f1  active  0 copies to make  81.7 GB left",
-    `! ${status.problems[0]}`,
-  ]);
-});
-
-Deno.test("zs3 status shows the objects and problems of a node of 0.3.0", () => {
-  const { status, lines, code } = showRelease("0.3.0", false);
+Deno.test("zs3 status shows the objects and problems of a node of the last release", () => {
+  const { status, lines, code } = showLastRelease();
   const text = lines.join("\n");
-  assertEquals([code, lines[0]], [1, "zs3 0.3.0+dev, a cluster of 1 node"]);
+  assertEquals([code, lines[0]], [1, `zs3 ${status.version}, a cluster of 1 node`]);
   const expected = ["0 objects", status.nodes[0].address, `! ${status.problems[0]}`];
   assertEquals(expected.filter((part) => !text.includes(part)), []);
   assertEquals(text.match(/undefined|NaN|null/), null);

@@ -5,7 +5,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { RECORDS_MIGRATIONS } from "../../src/cluster/peers/records/records_schema.ts";
 import { PROTOCOLS } from "../../src/cluster/transport/hello.ts";
-import { RELEASE_PROBE_ROUTE } from "../../src/cluster/transport/rejection.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { requireCluster } from "../../src/server/deployments/node_settings.ts";
 import { PeerPort } from "../../src/server/deployments/peer_port.ts";
@@ -22,16 +21,16 @@ function configOf(dataDir: string, flags: string[], secret = "the secret of the 
   return parseConfig([...words, `--data-dir=${dataDir}`, ...flags], { ZS3_CLUSTER_SECRET: secret });
 }
 
-/** Answers the handshake and the release probe as 0.8.0 does. */
+/** Refuses every handshake, as a node does that supports only earlier protocols. */
 function serveOlderPeer(config) {
   const cluster = requireCluster(config);
   const options = { hostname: "127.0.0.1", port: config.port, onListen() {} };
   const stack = new AsyncDisposableStack();
   const peer = stack.use(new PeerPort({ config, cluster, id: "a".repeat(40), findAddress() {} }));
   stack.use(Deno.serve(options, (request, info) => {
-    if (request.url.endsWith(RELEASE_PROBE_ROUTE)) return new Response(null, { status: 404 });
-    PROTOCOLS.newest--;
-    return peer.handle(request, info).finally(() => PROTOCOLS.newest++);
+    const current = { ...PROTOCOLS };
+    PROTOCOLS.newest = --PROTOCOLS.oldest;
+    return peer.handle(request, info).finally(() => Object.assign(PROTOCOLS, current));
   }));
   return stack;
 }
@@ -54,7 +53,7 @@ Deno.test("a peer does not migrate its data beside an older member", async () =>
   {
     await using _older = serveOlderPeer(first);
     RECORDS_MIGRATIONS.push("");
-    await assertRejects(reopen, Error, "upgrade them together. Nothing was changed")
+    await assertRejects(reopen, Error, "upgrade the older zs3. Nothing was changed")
       .finally(() => RECORDS_MIGRATIONS.pop());
   }
   // A program without the added migration would refuse a migrated directory.

@@ -23,10 +23,8 @@ export interface CacheStats {
   /** The GET requests that found their entry, and those that did not. Bazel's `cas` is left out. */
   readonly hits: number;
   readonly misses: number;
-  /**
-   * The requests refused for their credentials, size or form. Null if a node is too old to count.
-   */
-  readonly refused: number | null;
+  /** The requests refused for their credentials, size or form. */
+  readonly refused: number;
   /** The share of hits from 0 to 1, or null before the first lookup. */
   readonly hitRate: number | null;
   /** The size of all entries that were downloaded, including Bazel's `cas`. */

@@ -84,8 +84,7 @@ function accessKeyRow(stats: AccessKeyStats): string[] {
   ];
 }
 
-function describeRefused({ refused = null }: CacheStats): string {
-  if (refused === null) return "unknown";
+function describeRefused({ refused }: CacheStats): string {
   return refused === 0 ? "0" : `${refused} (check the tokens; the server's log has each reason)`;
 }
 

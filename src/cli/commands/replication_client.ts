@@ -17,7 +17,7 @@ export interface Overview extends ReplicationOverview {
 export const SLOW_TIMEOUT_MS = 6 * 3_600_000;
 const SLOW_PATHS = ["/verify", "/prune", "/accept-losses", "/erase"];
 
-/** Fills in the fields that the report of one bucket, or of release 0.3.0, lacks. */
+/** Fills in the fields that the report of one bucket lacks. */
 export async function readOverview(config: Config, url?: string): Promise<Overview> {
   type Response = Pick<Overview, "targets"> & Partial<Overview>;
   const response = await call<Response>(config, "GET", "", { id: url });

@@ -7,7 +7,7 @@ import { formatDuration } from "../../base/quantities.ts";
 
 /**
  * Returns -1 if a report's time is too far behind `nowMs`, 1 if it is too far ahead, and otherwise
- * 0. Release 1.0.0-rc.1 reports no time.
+ * 0, also without a report.
  */
 export function compareClock(report: JsonObject | undefined, nowMs: number): number {
   const leadMs = Number(report?.["nowMs"]) - nowMs;

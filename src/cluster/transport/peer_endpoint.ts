@@ -113,8 +113,7 @@ export class PeerEndpoint {
     checkConfig(config, hello.config);
     const address = hello.advertise ?? joinAddress(remote.hostname, hello.port);
     const contact = { id: hello.id, address };
-    const { protocols, bootId } = hello;
-    await checkCaller?.({ contact, protocols, bootId, config: hello.config });
+    await checkCaller?.({ contact, bootId: hello.bootId, config: hello.config });
     return {
       protocols: PROTOCOLS,
       id: self.id,

@@ -12,12 +12,12 @@ import { establishedNodes } from "../../cluster/peers/membership/stages.ts";
 import type { View } from "../../cluster/peers/membership/view.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { RECORDS_MIGRATIONS } from "../../cluster/peers/records/records_schema.ts";
-import { PeerError } from "../../cluster/transport/transport.ts";
+import { findRejection } from "../../cluster/transport/rejection.ts";
 import type { Config } from "../config/config.ts";
 import { requireCluster } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
 
-/** Throws StartError if a migration is due, and a member is older than the previous release. */
+/** Throws StartError if a migration is due, and a running member rejects this program. */
 export async function rejectOlderMembers(config: Config, dataDir: string, log: Log): Promise<void> {
   const view = findViewBeforeMigration(dataDir);
   if (view === undefined) return;
@@ -35,8 +35,9 @@ export async function rejectOlderMembers(config: Config, dataDir: string, log: L
   await Promise.all(
     others.map(([, address]) =>
       port.transport.identify(address, VIEW_CALL_MS).catch((cause) => {
-        if (!(cause instanceof PeerError && cause.code === "protocol")) return;
-        throw new StartError(`${cause.message}. Nothing was changed`, { cause });
+        const rejection = findRejection(cause);
+        if (rejection === undefined) return;
+        throw new StartError(`${rejection}. Nothing was changed`, { cause });
       })
     ),
   );

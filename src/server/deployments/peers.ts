@@ -172,6 +172,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         const noting = isDuplicate && !node.isReady ? node.copies.noteDuplicate() : undefined;
         const message = isDuplicate
           ? duplicateIdMessage(error, node.isBlank && node.copies.isCopy)
+          : error.code === "protocol"
+          ? `${error.message} (see zs3 help old_releases)`
           : `the node at ${address} refuses this one: ${error.message}`;
         if (node.isReady) return log.fault("-", new Error(message));
         const fail = (): void => refused.reject(new StartError(message, { cause: error }));

@@ -66,9 +66,7 @@ function sumCache({ name, quota }: ReportedCache, parts: readonly CacheSnapshot[
     bucket: name,
     hits,
     misses,
-    refused: parts.some(({ refused }) => refused === undefined)
-      ? null
-      : parts.reduce((sum, { refused = 0 }) => sum + refused, 0),
+    refused: sum("refused"),
     hitRate: hits + misses === 0 ? null : hits / (hits + misses),
     servedBytes: sum("servedBytes"),
     sizeBytes: quota.bytes,

@@ -134,7 +134,7 @@ function exposeCaches(
   snapshots: readonly CacheSnapshot[],
 ): void {
   const measured = snapshots.slice(0, LIMITS.bucketsMeasuredMax);
-  const samples = (name: CacheCounter | "usedBytes" | "refused", divisor = 1): Sample[] =>
+  const samples = (name: CacheCounter | "usedBytes", divisor = 1): Sample[] =>
     measured.flatMap(({ bucket, [name]: value = null }) =>
       value === null ? [] : [[{ bucket }, value / divisor] as const]
     );

@@ -26,8 +26,6 @@ export interface UsageSnapshot {
 
 export interface CacheSnapshot extends Readonly<Record<CacheCounter, number>> {
   readonly bucket: string;
-  /** The refused requests. Releases before 0.5.0 do not count them. */
-  readonly refused?: number;
   /** The stored bytes in the whole cluster, or null if this server has not counted them. */
   readonly usedBytes: number | null;
   readonly accessKeys: readonly AccessKeyStats[];
@@ -38,6 +36,7 @@ export interface CacheSnapshot extends Readonly<Record<CacheCounter, number>> {
 export type CacheCounter =
   | "hits"
   | "misses"
+  | "refused"
   | "servedBytes"
   | "evictions"
   | "evictedBytes"

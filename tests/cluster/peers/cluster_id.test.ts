@@ -493,19 +493,22 @@ for (const id of ["its", "a new"]) {
   });
 }
 
-Deno.test("the view of a release before 0.9.0 is refused, and changes nothing", async () => {
-  await using bench = await openClusters([1, 1]);
-  await fill(bench, 0);
-  const saved = bench.content(0).records.getValue("cluster.view");
-  bench.gate = (from, _to, { data }) => void (from === 1 && delete data.schema);
-  bench.node(1).discovered(contactOf(0).address);
-  await bench.sleep(30_000);
-  assertEquals(bench.content(0).records.getValue("cluster.view"), saved);
-  assertEquals(bench.faults.map(({ message }) => message.includes("before 0.9.0")), [true]);
-  bench.gate = () => undefined;
-  await bench.sleep(15_000);
-  assertOneCluster(bench, [0, 1]);
-});
+for (const [version, mayJoin] of [["1.0.0-rc.2+dev", false], ["1.0.0-rc.3", true]]) {
+  Deno.test(`a node whose view lacks its version ${version} is asked for it`, async () => {
+    await using bench = await NodeBench.open(3);
+    await bench.drive(bench.node(2)[Symbol.asyncDispose]());
+    const refusals = [];
+    bench.gate = (from, to, { kind, data }) => {
+      if (from === 2 && kind === "cluster.view") delete data.version;
+      if (to === 2 && kind === "node.report") return { data: { version } };
+      if (to === 2 && kind === "cluster.view") throw new PeerError("timeout", "lost");
+    };
+    await bench.start(2, { onRefused: (_, { message }) => refusals.push(message) });
+    await bench.sleep(10_000);
+    assertEquals(bench.node(2).isReady, mayJoin);
+    assertEquals(refusals.some((text) => text.includes("9002 runs a release before")), !mayJoin);
+  });
+}
 
 Deno.test("a new node waits for a call only if others can know its address", async () => {
   await using bench = new NodeBench({ discoveryMs: 2_000 });

@@ -390,7 +390,6 @@ Deno.test("checkCaller receives the caller's description and can refuse it", asy
   const { contact, self: { bootId } } = a;
   assertEquals(callers, [{
     contact,
-    protocols: { oldest: 2, newest: 3 },
     bootId,
     config: { replicas: 3 },
   }]);

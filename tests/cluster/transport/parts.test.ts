@@ -180,7 +180,7 @@ for (
 ) {
   Deno.test(`protocol compatibility of versions 2 to 3 with ${JSON.stringify(theirs)}`, () => {
     const hello = theirs === undefined ? {} : { protocols: theirs };
-    const check = () => checkProtocols(hello, { oldest: 2, newest: 3 });
+    const check = () => checkProtocols(hello, "a:1", { oldest: 2, newest: 3 });
     if (fits) check();
     else assertEquals(assertThrows(check, PeerFault).code, "protocol");
   });

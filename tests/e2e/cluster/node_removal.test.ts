@@ -79,19 +79,6 @@ Deno.test("an evicted peer stays in the status until its printed remedy removes 
   await assertReadable(group);
 });
 
-Deno.test("a server that cannot drain is not asked to remove a node", async () => {
-  const evicted = [];
-  // In 0.8.0, this route evicts a running node immediately.
-  await using old = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
-    if (new URL(url).pathname !== "/_zs3/nodes/remove") return new Response(null, { status: 404 });
-    evicted.push(url);
-    return Response.json({ removed: "0".repeat(40) });
-  });
-  const { code, stderr } = await remove(old.addr, 0, 1, "--force", "--ignore-unknown");
-  assertEquals([code, evicted], [1, []]);
-  assertMatch(stderr, /nothing was removed, .* before 0\.9\.0/);
-});
-
 function run(group, asked, ...words) {
   return runProgram([...words, `--port=${group.port + asked}`]);
 }

@@ -133,8 +133,7 @@ Deno.test("a removed peer that starts again stays while it has the last master k
   await group.start(0);
   await group.put(3, 100, { ServerSideEncryption: "AES256" });
   setKeys();
-  // A member of 1.0.0-rc.1 does not check keys, so the removed peer must ask another one.
-  await group.start(1, await findRelease("1.0.0-rc.1"));
+  await group.start(1);
   await group.start(2);
   await group.stop(0, "SIGKILL");
   await group.runCommand(`zs3 nodes remove ${group.address(0)} --port=${group.port + 2}`);

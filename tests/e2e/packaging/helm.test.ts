@@ -245,9 +245,6 @@ Deno.test("helm: an upgrade drains pods, and stops none while another is down", 
   down.clear();
   assertEquals((await listJobs(larger)).length, 1);
 
-  state.statefulSet = installed;
-  delete installed.metadata.annotations["zs3/rollout"]; // The chart of 0.8.0 did not set it.
-  assertMatch((await upgrade(larger)).stderr, /before 0\.9\.0.*=foreground.*Keep nodes=5/);
   Object.assign(state, { statefulSet: undefined, pods: 0 });
   assertEquals(await listJobs({ image }), []);
 });

@@ -6,8 +6,6 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { DEFAULT_KEYS } from "../../support/clients/aws_client.ts";
 import { runTool } from "../../support/clients/tools.ts";
-import { NodeGroup } from "../../support/cluster/node_group.ts";
-import { emptyDatabase, openTestDatabase } from "../../support/cluster/postgres.ts";
 import { addReplicatedBucket } from "../../support/copies/replicated_bucket.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { MAIN, Program } from "../../support/programs/program.ts";
@@ -16,7 +14,6 @@ import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
 const main = await findRelease("1.0.0-rc.2");
-const database = await openTestDatabase();
 const environment = { ZS3_ENCRYPTION_KEYS: `first:${new Uint8Array(32).toBase64()}` };
 const SSE = "x-amz-server-side-encryption";
 const KEY_ARN = "arn:aws:kms:us-east-1:000000000000:key/first";
@@ -119,25 +116,3 @@ Deno.test(
     });
   },
 );
-
-for (const kind of ["peers", "PostgreSQL"]) {
-  const ignore = !main || (kind === "PostgreSQL" && !database);
-  Deno.test(`a mixed cluster serves the new fields: ${kind}`, { ignore }, async () => {
-    await using temp = await TempDir.make();
-    const released = await serve(main, `${temp.path}/old`, writeAndRead);
-    const asSent = await serve(undefined, `${temp.path}/current`, writeAndRead);
-    if (kind === "PostgreSQL") await emptyDatabase(database);
-    const flagsOf = (index, port) => [
-      `--encryption-keys=${environment.ZS3_ENCRYPTION_KEYS}`,
-      ...(kind === "PostgreSQL" ? [`--index=${database}`] : []),
-      ...(kind === "peers" && index > 0 ? [`--bootstrap=127.0.0.1:${port}`] : []),
-    ];
-    await using cluster = await NodeGroup.start(3, flagsOf, main);
-    await cluster.stop(2);
-    await cluster.start(2);
-    const urlOf = (index) => `http://127.0.0.1:${cluster.port + index}`;
-    await write(urlOf(2));
-    assertEquals(await read(urlOf(0)), released);
-    assertEquals(await read(urlOf(2)), asSent);
-  });
-}

@@ -4,6 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { allSettled } from "../../../src/base/async/concurrency.ts";
 import { sleep, systemTimers } from "../../../src/base/async/timers.ts";
 import { VERSION_NUMBER } from "../../../src/base/version.ts";
+import { PREVIOUS_RELEASE } from "../../../src/cluster/transport/older_release.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { runProgram } from "../../support/programs/program.ts";
 import { isTestedRelease, releasesSince } from "../../support/releases/last_release.ts";
@@ -20,7 +21,7 @@ const [beforeFirst, beforeOthers, afterLast] = Array.from(
   ([, words]) => words,
 );
 
-for (const release of releasesSince("0.9.0").filter(isTestedRelease)) {
+for (const release of releasesSince(PREVIOUS_RELEASE).filter(isTestedRelease)) {
   const main = await findRelease(release);
   for (const kind of ["peers", "PostgreSQL"]) testUpgrade(release, main, kind);
 }

@@ -1,23 +1,25 @@
 // Tags: soak
 
-/** Upgrades clusters that are older than 0.9.0, in both ways that the refusal names. */
+/** Upgrades clusters from before the previous release, in both ways that the refusal names. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { allSettled } from "../../../src/base/async/concurrency.ts";
+import { PREVIOUS_RELEASE } from "../../../src/cluster/transport/older_release.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { readManual } from "../../support/manual_text.ts";
-import { VERSIONS } from "../../support/releases/last_release.ts";
+import { releasesSince, VERSIONS } from "../../support/releases/last_release.ts";
 import { findRelease } from "../../support/releases/releases.ts";
 import { startOldCluster } from "../../support/releases/upgraded_cluster.ts";
 import { until } from "../../support/until.ts";
 
-const [, REFUSAL] = /:9000 (runs a release .*?)\. Nothing was changed/
-  .exec(readManual("old_releases").replace(/\s+/g, " "));
-const RELEASES = VERSIONS.slice(0, VERSIONS.indexOf("0.9.0")).reverse()
+const MANUAL = readManual("old_releases").replace(/\s+/g, " ");
+const [, REFUSAL] = /:9000 (runs a release .*? together)/.exec(MANUAL);
+const [, OLD_PEERS_REFUSAL] = /`(the nodes support .*?)`/.exec(MANUAL);
+const RELEASES = VERSIONS.slice(0, VERSIONS.indexOf(PREVIOUS_RELEASE)).reverse()
   .slice(0, IS_EXHAUSTIVE ? undefined : 1);
 const url = await openTestDatabase();
-const intermediate = await findRelease("0.9.0");
+const intermediate = await findRelease(PREVIOUS_RELEASE);
 
 for (const release of RELEASES) {
   const main = await findRelease(release);
@@ -29,7 +31,7 @@ for (const release of RELEASES) {
       await using cluster = await startOldCluster(main, database);
       for (const index of cluster.indexes) await cluster.put(index);
       await cluster.stop(0);
-      await assertRejects(() => cluster.start(0), Error, `${REFUSAL}. Nothing was changed`);
+      await assertRejects(() => cluster.start(0), Error, findRefusal(release, kind));
       await cluster.start(0, main);
       await cluster.assertServes(0);
 
@@ -38,27 +40,38 @@ for (const release of RELEASES) {
       await cluster.put(0);
       await cluster.assertServes(1);
       // The operator has forgotten one machine. Release 0.1.0 cannot read the refusal.
-      if (release !== "0.1.0") {
-        const refusal = kind === "peers" ? REFUSAL : "a later version of zs3";
-        await assertRejects(() => cluster.start(2, main), Error, refusal);
+      if (kind === "peers" && release !== "0.1.0") {
+        await assertRejects(() => cluster.start(2, main), Error, REFUSAL);
+      } else if (kind === "PostgreSQL" && !releasesSince("0.9.0").includes(release)) {
+        await assertRejects(() => cluster.start(2, main), Error, "a later version of zs3");
       }
       await cluster.start(2);
       await assertHealthy(cluster);
     });
 
-    if (release !== "0.8.0" || !IS_EXHAUSTIVE) continue;
-    Deno.test(`${release} with ${kind} passes through 0.9.0`, { ignore }, async () => {
-      await using cluster = await startOldCluster(main, database);
-      for (const next of [intermediate, undefined]) {
-        for (const index of cluster.indexes) {
-          await cluster.stop(index);
-          await cluster.start(index, next);
-          await cluster.put(index);
+    if (release !== RELEASES[0] || !IS_EXHAUSTIVE) continue;
+    Deno.test(
+      `${release} with ${kind} passes through ${PREVIOUS_RELEASE}`,
+      { ignore },
+      async () => {
+        await using cluster = await startOldCluster(main, database);
+        for (const next of [intermediate, undefined]) {
+          for (const index of cluster.indexes) {
+            await cluster.stop(index);
+            await cluster.start(index, next);
+            await cluster.put(index);
+          }
         }
-      }
-      await assertHealthy(cluster);
-    });
+        await assertHealthy(cluster);
+      },
+    );
   }
+}
+
+function findRefusal(release: string, kind: string): string {
+  if (kind === "PostgreSQL" || releasesSince("1.0.0-rc.1").includes(release)) return REFUSAL;
+  // Release 0.1.0 answers a handshake as a node with another secret does.
+  return release === "0.1.0" ? "Nothing was changed" : OLD_PEERS_REFUSAL;
 }
 
 async function assertHealthy(cluster): Promise<void> {

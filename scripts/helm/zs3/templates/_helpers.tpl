@@ -95,16 +95,6 @@ securityContext:
 {{- $count }}
 {{- end -}}
 
-{{/* Fails if a cluster is too old for a rollout. The charts before 0.9.0 set no `zs3/rollout`. */}}
-{{- define "zs3.requirePreviousRelease" -}}
-{{- $name := include "zs3.name" . }}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $replicas := dig "spec" "replicas" 0 $installed | int }}
-{{- if and (gt $replicas 1) (not (dig "metadata" "annotations" "zs3/rollout" "" $installed)) }}
-{{- fail (printf "The pods run a release before 0.9.0, and a running cluster mixes only with the previous release. Upgrade to 0.9.0 first, or stop all pods with `kubectl delete statefulset %s --cascade=foreground -n %s`, which keeps their volumes, and upgrade again. Keep nodes=%d and persistence.size until that upgrade has finished." $name .Release.Namespace $replicas) }}
-{{- end }}
-{{- end -}}
-
 {{/*
 Fails if a rollout would stop a ready pod while another is down. With the policy Parallel,
 Kubernetes replaces the pods from the last to the first, and ignores those that it has not reached.

@@ -4,7 +4,6 @@
 {{- if and (eq .Values.mode "peers") (lt (int .Values.nodes) 3) }}
 {{- fail "A cluster of peers needs at least 3 nodes." }}
 {{- end }}
-{{- include "zs3.requirePreviousRelease" . }}
 {{- /* The annotation holds the size as it was written, whereas Kubernetes normalizes the claim's. */}}
 {{- $size := .Values.persistence.size }}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "zs3/volume-size" $size }}

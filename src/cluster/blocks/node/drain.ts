@@ -167,7 +167,7 @@ export class Drain {
     return waits ?? [KEY_SEARCH];
   }
 
-  /** Returns an empty list if any node does not report its space, as in 0.9.0. */
+  /** Returns an empty list if any node does not report its space. */
   async #fetchSpaces(running: MemberList, remaining: MemberList): Promise<NodeSpace[]> {
     const { exchange } = this.#options;
     const spaces = await Promise.all(running.map(async (node) => {

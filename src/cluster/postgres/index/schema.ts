@@ -8,9 +8,9 @@
 import { type Database, retryConflicts } from "./database.ts";
 import { FIND_IDENTITY } from "./connector.ts";
 import { checkAfterMigration, checkBeforeMigration, type Tables } from "./database_check.ts";
-import { bindQuery, type Query, statement } from "./statement.ts";
+import { bindQuery, type Query, type Row, statement } from "./statement.ts";
 import { sleep, systemTimers } from "../../../base/async/timers.ts";
-import { describeOlderNode } from "../../transport/rejection.ts";
+import { describeOlderNode, isOlderRelease } from "../../transport/older_release.ts";
 
 /** The statements of each migration, in order. */
 export type Migrations = readonly (readonly string[])[];
@@ -96,7 +96,7 @@ export async function prepareSchema(
   }
   const [found] = await database.read(FIND_VERSION);
   const version = Number(found?.["version"] ?? 0);
-  const oldest = Math.max(PREVIOUS_VERSION, findOldestUsable(migrations));
+  const oldest = findOldestUsable(migrations);
   if (version > 0) await refuseIfOldServersRun(database, oldest);
   await retryConflicts(() => migrate(database, migrations));
   await checkAfterMigration(database, TABLES);
@@ -140,12 +140,12 @@ const SAVE_VERSION = statement(
       usable_since = greatest(schema_version.usable_since, excluded.usable_since)`,
 );
 const DECLARED_VERSION = "substring(version FROM '[(]schema ([0-9]+)[)]')::int";
-const LIST_RECENT_OLDER = statement(
-  `SELECT id, address, seen FROM nodes WHERE coalesce(${DECLARED_VERSION}, 0) < $1 AND
-    abs(extract(epoch FROM clock_timestamp()) * 1000 - seen) < ${STOPPED_MS}`,
+const LIST_RECENT = plain(
+  `SELECT id, address, seen, split_part(version, ' ', 1) AS release, ${DECLARED_VERSION} AS schema
+    FROM nodes WHERE abs(extract(epoch FROM clock_timestamp()) * 1000 - seen) < ${STOPPED_MS}`,
 );
 
-/** The part of `nodes.version` by which a node declares its schema version, since 0.9.0. */
+/** The part of `nodes.version` by which a node declares its schema version. */
 export const SCHEMA_SUFFIX = ` (schema ${MIGRATIONS.length})`;
 
 const RAISE_FLOOR = plain(
@@ -166,11 +166,13 @@ function findOldestUsable(migrations: Migrations): number {
 }
 
 /**
- * Throws if a server with a schema version below `oldest` is running. A recent heartbeat may be the
- * last one of a server that was stopped for this upgrade, so only a further one counts.
+ * Throws if a running server is older than the previous release, or has a schema version below
+ * `oldest`. A recent heartbeat may be the last one of a server that was stopped for this upgrade,
+ * so only a further one counts.
  */
 async function refuseIfOldServersRun(database: Database, oldest: number): Promise<void> {
-  const list = () => database.read(bindQuery(LIST_RECENT_OLDER, oldest));
+  const isOld = ({ release, schema }: Row) => isOlderRelease(release) || Number(schema) < oldest;
+  const list = async () => (await database.read(LIST_RECENT)).filter(isOld);
   let rows = await list();
   const firstSeen = new Map(rows.map(({ id, seen }) => [id, seen]));
   while (rows.length > 0) {

@@ -48,7 +48,7 @@ export interface Hold {
   };
   /** The copy that an answer is limited to, if the problem does not concern all of them. */
   readonly scope?: string;
-  /** The end of a mass change. A node of release 0.9.0 needs it as the time of the answer. */
+  /** The end of a mass change, which counts as the time of its answer. */
   readonly untilMs?: number;
   /** The time of the last report, if the bucket has no past to hold. Such a mass change lapses. */
   readonly reportedMs?: number | undefined;
