@@ -24,6 +24,8 @@ export interface ServerSettings {
   prepare(): Promise<{ readonly loaded: Loaded; readonly isNewDataDir: boolean }>;
   /** Reads the settings again, for a reload. */
   load(): Promise<Loaded>;
+  /** A line for the log before the start, if the server opens an existing `data-PORT`. */
+  readonly notice?: string | undefined;
 }
 
 /** Also reads the variables and the configuration file. Throws UsageError, and changes nothing. */
@@ -40,11 +42,14 @@ export async function parseCommandLine(args: readonly string[]): Promise<Command
   const { command, dataDir } = chosen.config;
   const run: CommandLine["run"] = async (serve) => {
     if (command === "serve") {
-      return await serve({ prepare: () => prepare(chosen), load }).catch(async (error) => {
+      const serveIn = async (loaded: Loaded): Promise<number> => {
+        const notice = await describeNodeDir(given.config.dataDir, loaded.config);
+        return await serve({ prepare: () => prepare(loaded), load, notice });
+      };
+      return await serveIn(chosen).catch(async (error) => {
         // Nodes that start concurrently in a new folder all choose `data`, and only one locks it.
         if (!(error instanceof DataDirInUse && choosesNodeDir(given))) throw error;
-        const again = await withNodeDir(given);
-        return await serve({ prepare: () => prepare(again), load });
+        return await serveIn(await withNodeDir(given));
       });
     }
     const { loaded } = await prepare(chosen);
@@ -72,6 +77,16 @@ async function withNodeDir(loaded: Loaded): Promise<Loaded> {
     `./${config.dataDir} belongs to another node, so port ${port} gets a new node in ` +
     `${dataDir}. To move an existing node to this port instead, pass its --data-dir`;
   return { ...loaded, config: { ...config, dataDir, warnings: [...warnings, warning] } };
+}
+
+/** Names an existing `data-PORT` immediately, because a node that waits prints no banner. */
+async function describeNodeDir(
+  defaultDir: string,
+  { dataDir, port }: Config,
+): Promise<string | undefined> {
+  if (dataDir === defaultDir || !await exists(dataDir)) return undefined;
+  return `port ${port} opens the existing node in ./${dataDir} instead of ./${defaultDir}. ` +
+    "To open another directory, pass --data-dir";
 }
 
 async function prepare(given: Loaded): ReturnType<ServerSettings["prepare"]> {

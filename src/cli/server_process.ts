@@ -26,7 +26,7 @@ export interface ServerProcess extends AsyncDisposable {
  * undefined if a signal arrives in the meantime.
  */
 export async function openServerProcess(
-  { prepare, load }: ServerSettings,
+  { prepare, load, notice }: ServerSettings,
 ): Promise<ServerProcess | undefined> {
   const { loaded, isNewDataDir } = await prepare();
   await using opened = new AsyncDisposableStack();
@@ -34,6 +34,7 @@ export async function openServerProcess(
   const printError = (line: string): void => stderr.line(line);
   const log = createServerLog(loaded.config, printError);
   opened.use(catchStrayErrors(log));
+  if (notice !== undefined) log.notice(notice);
   const stop = opened.use(openStopSignal(() => Deno.exit(1)));
   // A signal abandons an import of MinIO's data, which the next start resumes.
   const config = await Promise.race([openVolume(loaded.config, log), stop.received]);

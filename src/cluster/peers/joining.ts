@@ -7,6 +7,7 @@ import type { Discovery } from "./membership/discovery.ts";
 import type { Gossip } from "./membership/gossip.ts";
 import type { Membership } from "./membership/membership.ts";
 import { MAJORITIES } from "./membership/saved_view.ts";
+import { STAGE } from "./membership/stages.ts";
 import type { Standing } from "./membership/standing.ts";
 import { versionAt } from "./records/hybrid_clock.ts";
 import type { Quorum } from "./consensus/quorum.ts";
@@ -95,6 +96,20 @@ export class Joining {
   /** Whether this node is trusted, and has pulled from the others since it restarted. */
   get mayVote(): boolean {
     return this.#hasPulled && this.isTrusted;
+  }
+
+  /** Whether the membership is as before a restart, so that a quorum is enough to serve again. */
+  get isResuming(): boolean {
+    const { isSettled, hasOthers, isRolledBack, stages } = this.#options.membership;
+    const isSteady = stages.values().every((it) => it === STAGE.settled || it === STAGE.gone);
+    return isSettled && hasOthers && isSteady && !isRolledBack && !this.#mustCompare &&
+      !this.#mustPullAll;
+  }
+
+  get #mustPullAll(): boolean {
+    const { records, terms, membership } = this.#options;
+    const isMinority = 2 * terms.writeQuorum < membership.others().length + 1;
+    return this.hasNewQuorums || (isMinority && records.getValue(MAJORITIES) === false);
   }
 
   get #mustCompare(): boolean {
@@ -203,9 +218,7 @@ export class Joining {
   async #adoptQuorums(): Promise<boolean> {
     const { records, terms, membership, sync } = this.#options;
     const quorums = describeQuorums(terms);
-    const isMinority = 2 * terms.writeQuorum < membership.others().length + 1;
-    const mustPull = this.hasNewQuorums || (isMinority && records.getValue(MAJORITIES) === false);
-    if (mustPull && !await sync.pullAll(membership.others())) return false;
+    if (this.#mustPullAll && !await sync.pullAll(membership.others())) return false;
     if (records.getValue(QUORUMS) !== quorums) await records.setValue(QUORUMS, quorums);
     if (records.getValue(MAJORITIES) === false) await records.setValue(MAJORITIES, true);
     return true;

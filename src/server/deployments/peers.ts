@@ -92,6 +92,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
 
   const id = await openNodeId(dataDir);
   await holdBallast(indexFolder, BALLAST_FREE_BYTES_MIN);
+  const openedMs = systemTimers.elapsed();
   let isStarted = false;
   let declare: (() => Promise<void>) | undefined;
   // Clients wait while the configuration is applied, because only their writes bind a node.
@@ -284,7 +285,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         return { isReady: false, problems: [notReadyProblem({ cause: "is starting" })] };
       }
       // The totals come last, because the reports make this node catch up.
-      const status = await describeNode(node, port.address, { ...config, dataDir });
+      const status = await describeNode(node, port.address, { ...config, dataDir }, openedMs);
       return { ...status, ...describeTotals(await findTotals()) };
     },
     async exposeMetrics(metrics) {
@@ -324,12 +325,13 @@ async function describeNode(
   node: ClusterNode,
   ownAddress: string,
   config: Config,
+  openedMs: number,
 ): Promise<DeploymentStatus> {
   const cluster = requireCluster(config);
   const { replicas, writeQuorum, goneAfterMs } = cluster;
   const [all, outage] = await Promise.all([node.reports(), node.store.findOutage("writes")]);
   const reports = all.filter(({ stage }) => isStaying(stage))
-    .map(({ address, isSelf, heardAgoMs = 0, ...info }) => ({
+    .map(({ address, isSelf, heardAgoMs = systemTimers.elapsed() - openedMs, ...info }) => ({
       ...info,
       // The repair job describes this node's own damaged objects in more detail.
       report: isSelf && info.report ? { ...info.report, damagedObjects: [] } : info.report,

@@ -118,8 +118,10 @@ const OBSTACLES: readonly [view: Partial<JoiningView>, text: RegExp][] = [
   ],
   [
     { others: [lost, { ...lost, address: "c:1" }] },
-    /^is waiting for a:1, c:1\..*: zs3 import --from=\/srv\/s3 --data-dir=\/srv\/s3-new$/,
+    /^is waiting for a:1, c:1$/,
   ],
+  [{ others: [joined, lost], spareNodes: 0 }, /^is waiting for a:1$/],
+  [{ others: [joined, lost], spareNodes: 1 }, /^is catching up with the other nodes$/],
   [{ others: [joined, lost] }, /^has found its cluster, but a majority .* Start a:1\./],
 ];
 
@@ -129,6 +131,14 @@ for (const [view, text] of OBSTACLES) {
     assertMatch(describeObstacle(obstacle), text);
   });
 }
+
+Deno.test("the status of a waiting node has the way out of a lost majority last", () => {
+  const { actions } = findObstacle({ dataDir: "/srv/s3", unanswered: [], others: [lost] });
+  assertEquals(actions.map(({ label, command }) => command ?? label), [
+    "Start them",
+    "zs3 import --from=/srv/s3 --data-dir=/srv/s3-new",
+  ]);
+});
 
 Deno.test("failed nodes reduce the failures left, and missing copies leave them unknown", () => {
   const left = (tolerated, report) =>

@@ -53,10 +53,16 @@ Deno.test("three nodes share one folder, and restart in any order", { ignore }, 
       "ready 0 1 2",
       `curl -fs "$(grep -Po 'console.* \\Khttp[^,]+' ~/log0 | tail -1)/minio/health/live"`,
       hasOwnDirs,
+      "grep 'opens the existing node in ./data-9001 instead of ./data' ~/log1",
+      "! grep -E 'opens the existing' ~/log0 && ! grep -E 'fault:|zs3 import|evicted' ~/log?",
       `retry put again${at} && get again${at} && get first`,
     ]),
+    // A node that waits prints no banner, and must still name a leftover directory.
+    "halt && mv data kept && start 1 && retry grep -Ex 'zs3 is waiting for [^ ]+, [^ ]+' ~/log1",
+    "grep 'opens the existing node in ./data-9001' ~/log1",
     // The first node keeps its directory at a new address, although it has neighbors.
-    "halt && zs3 config --distributed --advertise=localhost:19000 | grep -E '^data-dir +data '",
+    "halt && mv kept data",
+    "zs3 config --distributed --advertise=localhost:19000 | grep -E '^data-dir +data '",
     "zs3 config --distributed --port=9010 --bootstrap=localhost:9001 | grep -E '^data-dir +data '",
     `[ "$(echo *)" = "data data-9001 data-9002" ]`,
   ]);

@@ -9,7 +9,7 @@ import { type MemberKey, nodeOf } from "../../members/member.ts";
 import { VIEW_CALL_MS } from "../../members/peers.ts";
 import { ignoreUnavailable, succeeds } from "../../members/unavailable.ts";
 import { findRejection } from "../../transport/rejection.ts";
-import type { Contact, NodeId, Transport } from "../../transport/transport.ts";
+import { type Contact, type NodeId, PeerError, type Transport } from "../../transport/transport.ts";
 import { livenessProbe } from "./failure_detector.ts";
 import type { Gossip } from "./gossip.ts";
 import type { Membership } from "./membership.ts";
@@ -261,6 +261,11 @@ export class Discovery {
       times,
     });
     if (times !== ATTEMPTS_BEFORE_NOTICE) return;
+    // A member has found its cluster, and its status names the members that are not running.
+    const { isSettled, hasOthers } = this.#options.membership;
+    if (isSettled && hasOthers && error instanceof PeerError && error.reason === "unreachable") {
+      return;
+    }
     this.#options.onFault(`no node of this cluster was reached at ${address} yet`, error);
   }
 }
