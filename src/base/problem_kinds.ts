@@ -459,10 +459,24 @@ export const PROBLEM_TOPICS = {
     },
     "clock-behind": {
       title: "The server's clock went back",
-      safety: "No data is lost. The copies grow, because nothing expires from their past",
-      page: "replication",
-      meaning: "The clock went back, so no copy's past expires.",
+      safety: "No data is lost. Buckets and copies grow, because nothing expires by age",
+      page: "clocks",
+      meaning: "The clock went back, so nothing expires by age.",
       remedy: "Set the clock. If it is right, run `zs3 replication accept`.",
+    },
+    "target-clock": {
+      title: "The clocks of this server and of a target differ",
+      safety: "Copying and eviction continue, but nothing in the copied buckets expires by age",
+      page: "clocks",
+      meaning: "A target's time differs by over 15 minutes.",
+      remedy: "Set the clock that is wrong.",
+    },
+    "misdated-locks": {
+      title: "Retentions were set under a wrong clock",
+      safety: "zs3 has not changed them, so they may end earlier or later than intended",
+      page: "clocks",
+      meaning: "Versions got their retention under a wrong clock.",
+      remedy: "Extend the retentions, and run `zs3 replication accept`.",
     },
     "records-lost": {
       title: "The server's users and replication settings are missing",

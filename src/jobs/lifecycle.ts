@@ -1,6 +1,5 @@
 /** Applies lifecycle rules in the background, in small batches. */
 
-import type { Clock } from "../base/async/clock.ts";
 import { eachLimited, TimeSlice } from "../base/async/concurrency.ts";
 import { isDenied } from "../base/disk/files.ts";
 import { ignoreCodes, ignoreThrown, S3Error } from "../base/errors.ts";
@@ -18,6 +17,7 @@ import {
 import { allUploads, allVersions, infoOf } from "../store/all_versions.ts";
 import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../store/object_store.ts";
 import { versionIdOf } from "../store/version_id.ts";
+import { type AgeOptions, type Ages, openAges } from "./clock/ages.ts";
 import { COPY_CHECK_BATCH, type CopyCheck, type CopyChecks } from "./copy_check.ts";
 import { changeSystemRecord, findRebuildable } from "./system_record.ts";
 import type { Pass } from "./scheduler.ts";
@@ -35,9 +35,8 @@ const FAILURES_MAX = 32;
 const LOOKAHEAD_DAYS = 7;
 const SHARED_RUN_KEYS_MIN = 10_000; // A run over fewer keys is cheap enough to repeat.
 
-export interface LifecycleOptions {
+export interface LifecycleOptions extends AgeOptions {
   readonly store: ObjectStore;
-  readonly clock: Clock;
   readonly log: Log;
   readonly dayMs: number;
   /** Keeps current versions until they are replicated. */
@@ -59,6 +58,9 @@ interface BucketRun {
   readonly rules: readonly LifecycleRule[];
   readonly text: string;
   readonly signal: AbortSignal;
+  readonly readAges: () => Ages;
+  /** Whether nothing could expire by age when the run started. */
+  readonly wasHeld: boolean;
   /** Counts a removal by the named rule. */
   readonly count: (rule: string) => void;
   /** The number of expired objects that were kept until they are replicated. */
@@ -102,26 +104,39 @@ export class Lifecycle {
   }
 
   async #runOver({ name, settings }: BucketInfo, signal: AbortSignal): Promise<void> {
-    const { clock, fileChanges, log, isOwn = () => true } = this.#options;
+    const { fileChanges, log, isOwn = () => true } = this.#options;
     const text = settings?.lifecycle;
     const rules = text === undefined ? [] : parseStoredLifecycle(text);
     if (text === undefined || !rules.some(({ isEnabled }) => isEnabled) || !isOwn(name)) return;
+    const readAges = await openAges(this.#options, name);
+    const { nowMs, isHeld: wasHeld } = readAges();
     const start = {
-      rulesHash: blake3Hex(text),
-      startedMs: clock.now(),
+      // The end of a hold makes a run due, as a new rule does.
+      rulesHash: blake3Hex(wasHeld ? `held ${text}` : text),
+      startedMs: nowMs,
       revision: fileChanges?.revisionOf(name),
     };
     if (this.#isDue(name, start)) await this.#loadRun(name);
     const isDue = this.#isDue(name, start);
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
-    const totals = { held: 0, denied: 0, listedKeys: 0, isDueSoon: false };
-    const run: BucketRun = { bucket: name, rules, text, signal, count, failures: 0, ...totals };
+    const totals = { held: 0, denied: 0, listedKeys: 0, isDueSoon: false, failures: 0 };
+    const run: BucketRun = {
+      bucket: name,
+      rules,
+      text,
+      signal,
+      count,
+      readAges,
+      wasHeld,
+      ...totals,
+    };
     try {
       for (const prefix of isDue ? listRulePrefixes(rules) : []) {
         if (!signal.aborted) await this.#removeVersions(run, prefix);
       }
-      const isComplete = run.held === 0 && run.failures === 0 && !signal.aborted;
+      const isComplete = run.held === 0 && run.failures === 0 && !signal.aborted &&
+        readAges().isHeld === wasHeld;
       if (isDue && isComplete) await this.#saveRun(run, start);
       await this.#abortUploads(run);
       if (run.failures > 0) throw run.firstError;
@@ -167,7 +182,7 @@ export class Lifecycle {
   }
 
   async #removeVersions(run: BucketRun, prefix: string): Promise<void> {
-    const { store, clock, dayMs, copies } = this.#options;
+    const { store, dayMs, copies } = this.#options;
     const { bucket, rules } = run;
     const due: Removal[] = [];
     const turn = new TimeSlice();
@@ -196,10 +211,12 @@ export class Lifecycle {
     for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
       if (run.signal.aborted) return;
       run.listedKeys++;
-      const nowMs = clock.now();
-      due.push(...findRemovals(versions, rules, { nowMs, dayMs }));
-      run.isDueSoon ||=
-        findRemovals(versions, rules, { nowMs: nowMs + LOOKAHEAD_DAYS * dayMs, dayMs }).length > 0;
+      const time = { ...run.readAges(), dayMs };
+      // The run that follows a change of the hold is due anyway.
+      if (time.isHeld !== run.wasHeld) return;
+      due.push(...findRemovals(versions, rules, time));
+      const nowMs = time.nowMs + LOOKAHEAD_DAYS * dayMs;
+      run.isDueSoon ||= findRemovals(versions, rules, { ...time, nowMs }).length > 0;
       if (due.length >= COPY_CHECK_BATCH) await removeDue();
       if (turn.isOver) await turn.rest();
     }
@@ -227,6 +244,8 @@ export class Lifecycle {
         run.held++;
         return false;
       }
+      // Asking the target may just have shown that the clock is wrong.
+      if (!run.wasHeld && run.readAges().isHeld) return false;
       if (removal.what === "all") {
         // Oldest first, so that an interruption never makes a noncurrent version current.
         for (const entry of [version, ...removal.noncurrent].reverse()) {
@@ -276,12 +295,12 @@ export class Lifecycle {
     return hasTags(await this.#options.store.head(target), tags);
   }
 
-  async #abortUploads({ bucket, rules, signal, count }: BucketRun): Promise<void> {
-    const { store, clock, dayMs } = this.#options;
+  async #abortUploads({ bucket, rules, signal, count, readAges }: BucketRun): Promise<void> {
+    const { store, dayMs } = this.#options;
     if (!rules.some(({ uploadDays }) => uploadDays !== undefined)) return;
     for await (const upload of allUploads(store, bucket)) {
       if (signal.aborted) return;
-      const rule = findUploadRule(upload, rules, { nowMs: clock.now(), dayMs });
+      const rule = findUploadRule(upload, rules, { ...readAges(), dayMs });
       if (rule === undefined) continue;
       const isDone = await store.abortUpload(upload).then(() => true, ignoreThrown(S3Error));
       if (isDone) count(rule);

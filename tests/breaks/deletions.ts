@@ -377,7 +377,7 @@ export const DELETIONS: readonly Break[] = [
     row: "An unfinished upload",
     name: "a recent upload expires",
     file: "jobs/upload_expiry.ts",
-    change: ["if (clock.now() - upload.initiatedMs <= ageMsMax) continue;", ""],
+    change: ["if (nowMs - ageFrom(upload.initiatedMs) <= ageMsMax) continue;", ""],
     caughtBy: [
       "jobs/upload_expiry.test.ts",
       "only expired uploads of this server's buckets are aborted, despite a racing client",

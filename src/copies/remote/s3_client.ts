@@ -18,10 +18,18 @@ import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../../store/object_store.ts";
 import type { BucketView } from "./bucket_view.ts";
+import { explainPeriod } from "./certificate_period.ts";
 import { HeldReads } from "./held_reads.ts";
 import { ListedNames } from "./listed_names.ts";
 import { permissionsOf, type RemoteRequest } from "./permissions.ts";
 import { findProxyEnv } from "./proxy_variables.ts";
+import {
+  findCorrectionMs,
+  findLeadMs,
+  noteLead,
+  noteOutOfPeriod,
+  noteResponse,
+} from "./remote_clocks.ts";
 import {
   BUCKET_LOCKED,
   FULL_MESSAGE,
@@ -42,7 +50,7 @@ import type { OutageRetries } from "./outage_retries.ts";
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
 /** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
 const REMOTE_RESPONSE_BYTES_MAX = 16 * MiB;
-const REMOTE_ROUTE_ATTEMPTS_MAX = 3; // AWS may correct the region, and then redirect
+const REMOTE_ROUTE_ATTEMPTS_MAX = 4; // AWS may correct the time and the region, and redirect
 const REMOTE_MESSAGE_CHARS_MAX = 300; // the part of a server's error message that is reported
 /** The waits before the retries of a request. Longer outages are left to the job's own backoff. */
 const REMOTE_RETRY_DELAYS_MS = [50, 200, 800, 3200];
@@ -301,7 +309,7 @@ export class S3Client implements Disposable {
     }
   }
 
-  /** Sends the request, and repeats it if the server corrects the region or redirects to it. */
+  /** Sends the request, and repeats it if the server corrects the time or the region. */
   async #route(request: RemoteRequest, dialect: Pick<Dialect, "route">): Promise<StreamedResponse> {
     const { pacing, uplink } = this.dialect;
     const { signal } = this.#closing;
@@ -315,13 +323,18 @@ export class S3Client implements Disposable {
       await pacing.wait(request, false, signal);
       pacing.requireRoom(size);
     }
+    /** The server's lead according to the refusal of a HEAD, which does not give its reason. */
+    let guessedLeadMs: number | undefined;
     for (let attempt = 1;; attempt++) {
       const { route } = dialect;
-      const send = () => this.#send(request, route, turn?.drainMs ?? 0);
+      const leadMs = guessedLeadMs ?? findLeadMs(this.origin);
+      const send = () => this.#send(request, route, turn?.drainMs ?? 0, leadMs);
       const response = await (this.#outageRetries?.pace(send, signal) ?? send()).catch((error) => {
         pacing.noteSent(request);
         throw error;
       });
+      if (guessedLeadMs !== undefined && response.status !== 403) noteLead(this.origin, leadMs);
+      noteResponse(this.origin, response.status === 403 ? undefined : response.headers.date);
       if (response.status < 300 || response.status === 500) pacing.noteSent(request);
       if (response.status < 300) {
         turn?.noteArrived();
@@ -330,6 +343,18 @@ export class S3Client implements Disposable {
       }
       using failed = response;
       const error = findRoot(await readText(failed));
+      const stated = textOf(error, "ServerTime") ?? failed.headers.date;
+      const correctedMs = findCorrectionMs(stated, leadMs);
+      if (correctedMs !== undefined && attempt < REMOTE_ROUTE_ATTEMPTS_MAX) {
+        if (textOf(error, "Code") === "RequestTimeTooSkewed") {
+          noteLead(this.origin, correctedMs);
+          continue;
+        }
+        if (request.method === "HEAD" && failed.status === 403) {
+          guessedLeadMs = correctedMs;
+          continue;
+        }
+      }
       const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ??
         /expecting '([^']+)'/.exec(textOf(error, "Message") ?? "")?.[1] ?? "";
       const next = findRegionalRoute(route, failed.status, region);
@@ -344,7 +369,12 @@ export class S3Client implements Disposable {
     }
   }
 
-  async #send(request: RemoteRequest, route: Route, drainMs: number): Promise<StreamedResponse> {
+  async #send(
+    request: RemoteRequest,
+    route: Route,
+    drainMs: number,
+    leadMs: number,
+  ): Promise<StreamedResponse> {
     const { method } = request;
     const { host, path } = addressOf(route, request);
     const query = encodeQuery(request.query ?? {});
@@ -361,7 +391,7 @@ export class S3Client implements Disposable {
     }
     const { protocol, port } = this.#url;
     const toSign = { method, origin: `${protocol}//${host}`, path, search, headers: unsigned };
-    const headers = { ...await this.#signer.sign(toSign, route.region), host };
+    const headers = { ...await this.#signer.sign(toSign, route.region, leadMs), host };
     // Not every resolver knows the names below localhost (RFC 6761, section 6.3).
     const hostname = hostOf(host).replace(/^\[|\]$|^.*\.(?=localhost$)/g, "");
     const timeout = this.#idleMs + drainMs;
@@ -396,7 +426,8 @@ export class S3Client implements Disposable {
     request.on("timeout", () => abort(new Error("the request timed out")));
     request.on("error", (error: NodeJS.ErrnoException) => {
       if (request.reusedSocket && error.code === "ECONNRESET") resolve("stale");
-      else reject(this.#unreachable(error));
+      else if (!/certificate/i.test(error.message)) reject(this.#unreachable(error));
+      else this.#explainCertificate(error).then(reject, reject);
     });
     request.on("response", (response) => {
       const isEmpty = options.method === "HEAD" || response.headers["content-length"] === "0";
@@ -417,6 +448,15 @@ export class S3Client implements Disposable {
     // The "error" listener reports a failure of the connection, and `reportTo` one of the body.
     else pipeline(reportTo(reject, body.open()), request).catch(() => {});
     return promise;
+  }
+
+  /** Returns the error for a refused certificate. It names the clock if that may be the cause. */
+  async #explainCertificate(cause: Error): Promise<RemoteError> {
+    const url = this.#url;
+    const reason = await explainPeriod(url, openAgent(url, true), this.#closing.signal);
+    if (reason === undefined) return this.#unreachable(cause);
+    noteOutOfPeriod(this.origin);
+    return this.#unreachable(new Error(reason, { cause }));
   }
 
   async *#read(response: http.IncomingMessage): Body {

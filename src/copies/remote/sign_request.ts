@@ -40,8 +40,15 @@ export class RequestSigner {
     this.#credentials = credentials;
   }
 
-  /** Returns the headers to send. The payload is unsigned, so protect it with Content-MD5. */
-  async sign(request: UnsignedRequest, region: string): Promise<Record<string, string>> {
+  /**
+   * Returns the headers to send. The payload is unsigned, so protect it with Content-MD5. `leadMs`
+   * is added to the time.
+   */
+  async sign(
+    request: UnsignedRequest,
+    region: string,
+    leadMs = 0,
+  ): Promise<Record<string, string>> {
     const { accessKeyId, secretKey: secretAccessKey, sessionToken } = this.#credentials;
     const token = sessionToken && { "x-amz-security-token": sessionToken };
     const headers = { ...request.headers, ...token };
@@ -56,6 +63,7 @@ export class RequestSigner {
       secretAccessKey,
       region,
       cache,
+      datetime: new Date(Date.now() + leadMs).toISOString().replace(/[:-]|\.\d+/g, ""),
     });
     // A URL would drop the "." segments that a key may contain.
     signer.encodedPath = request.path;

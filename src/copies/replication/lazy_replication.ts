@@ -58,6 +58,11 @@ export class LazyReplication implements AsyncDisposable {
     return await (await this.#loadIfUsed())?.copies.open(bucket) ?? NO_COPIES;
   }
 
+  /** See `TargetClocks.compare`. */
+  async compareClocks(bucket: string): Promise<() => boolean> {
+    return await (await this.#loadIfUsed())?.clocks.compare(bucket) ?? (() => false);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.allSettled([this.#wasUsed, this.#loading]);
     await this.#opened.disposeAsync();

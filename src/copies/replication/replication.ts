@@ -11,6 +11,8 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import { isActive, isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { DailyWindow } from "../../jobs/daily_window.ts";
 import type { Pass } from "../../jobs/scheduler.ts";
+import type { ServerClock } from "../../jobs/clock/server_clock.ts";
+import { TargetClocks } from "./verify/target_clocks.ts";
 import { CopyGuard } from "./verify/copy_guard.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import { reportWait, type WaitReport } from "./copy_wait.ts";
@@ -81,6 +83,7 @@ export interface ReplicationOptions
   /** The data directory, whose `.replaced` an erasure searches. */
   readonly dataDir?: string;
   readonly drill?: DrillSettings;
+  readonly serverClock?: ServerClock | undefined;
   /** The time of day for drills and routine comparisons. */
   readonly window?: DailyWindow | undefined;
   /** The length at which a queue overflows, by default LIMITS.replicationQueueMax. */
@@ -101,6 +104,7 @@ export class Replication implements AsyncDisposable {
   readonly serverTargets: ServerTargetStore;
   readonly sites: Sites;
   readonly copies: CopyGuard;
+  readonly clocks: TargetClocks;
   readonly holds: Holds;
   readonly drills: Drills;
   readonly #deletedBuckets: DeletedBuckets;
@@ -140,6 +144,7 @@ export class Replication implements AsyncDisposable {
       isInFlight: (each, key) =>
         this.#replicators.find(each)?.replicator?.copier.isInFlight(key) === true,
     });
+    this.clocks = new TargetClocks(context);
     this.#settings = new TargetSettings(context);
     this.#replicators = new Replicators(context);
     this.drills = new Drills(context);
@@ -165,6 +170,7 @@ export class Replication implements AsyncDisposable {
     }
     // Storing the declared targets would keep an emptied peer from ever rejoining its cluster.
     if (this.#options.isUnattached?.()) return;
+    if (!isAlone) await this.holds.followAnswers();
     // On a single server, targets appear only through calls that end in `refresh`.
     if (this.#isUsed === false && (isAlone || this.#runsToSkip-- > 0)) return;
     if (this.#hasOnlyServerTargets) {

@@ -9,6 +9,7 @@ import { parseEntry } from "../../store/rules/replication_queue.ts";
 import { SOURCE_MISSING, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import type { Drills } from "./verify/drills.ts";
+import { listSkewProblems } from "./verify/target_clocks.ts";
 import { loadProgress } from "./targets/progress.ts";
 import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./upkeep/replicators.ts";
 import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
@@ -106,6 +107,7 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
       ...reporters.flatMap((one) => one.problemDetails),
       ...unapplied,
       ...sources.holds.listProblems(),
+      ...listSkewProblems([...targets, ...serverTargets]),
     ]),
   };
 }

@@ -11,6 +11,7 @@ import { count } from "../../base/quantities.ts";
 import type { FileSearch } from "../../store/key_index.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
 import { COPY_CHECK_BATCH } from "../copy_check.ts";
+import { type AgeOptions, openAges } from "../clock/ages.ts";
 import { measureUploads, quotaExceeded } from "./bucket_size.ts";
 import { CacheScan } from "./cache_scan.ts";
 import type { Evictable } from "./disk_room.ts";
@@ -39,7 +40,7 @@ const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined w
 /** The skipped keys that a recorder examines again for every write, in case one has been sent. */
 const RECHECKED_KEYS_MAX = 128;
 
-export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota"> {
+export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota">, AgeOptions {
   readonly tablePath: string;
   /** The file that counts the objects which were dropped unsent. */
   readonly dropsPath: string;
@@ -237,12 +238,16 @@ export class Cache implements Evictable, Disposable {
   /** Deletes the unused objects. Stops if a node does not answer, because it may have read them. */
   async #expire(unusedMs: number): Promise<void> {
     const eviction = this.#eviction;
+    const readAges = await openAges(this.#options, this.bucket);
+    const { nowMs, ageFrom } = readAges();
     eviction.lacksPeerUses = false;
     const isDue = () =>
-      this.#isCache && this.quota.unusedMs === unusedMs && !eviction.lacksPeerUses;
+      this.#isCache && this.quota.unusedMs === unusedMs && !eviction.lacksPeerUses &&
+      !readAges().isHeld;
     await this.#evictAll({
       findBytes: () => isDue() ? Infinity : 0,
-      expiresBeforeMs: this.#options.clock.now() - unusedMs,
+      expiresBeforeMs: nowMs - unusedMs,
+      ageFrom,
       retryMs: Math.min(unusedMs, IDLE_RETRY_MS),
     });
     if (eviction.lacksPeerUses && !this.#isExpiryPaused) this.#options.onExpiryPaused();

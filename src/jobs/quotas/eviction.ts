@@ -50,6 +50,8 @@ export interface Goal {
   readonly findUrgency?: () => number;
   /** The time before which objects expire. Without it, objects of any age are evicted. */
   readonly expiresBeforeMs?: number;
+  /** Corrects the time of a use for a wrong clock, as `Ages.ageFrom` does. */
+  readonly ageFrom?: (usedMs: number) => number;
   /** The minimum pause before skipped keys are examined again, which spares idle disks. */
   readonly retryMs?: number;
 }
@@ -128,7 +130,7 @@ export class Eviction {
   }
 
   /** Lists the oldest keys that reach the goal, and as many more as have been skipped. */
-  #select({ findBytes, expiresBeforeMs = Infinity }: Goal): Use[] {
+  #select({ findBytes, expiresBeforeMs = Infinity, ageFrom = (ms) => ms }: Goal): Use[] {
     let bytes = findBytes();
     let spare = this.skipped?.keys ?? 0;
     const limit = Math.min(EVICTION_BATCH + spare, COPY_CHECK_BATCH);
@@ -137,7 +139,7 @@ export class Eviction {
     const datedMsMax = expiresBeforeMs === Infinity ? Infinity : this.#options.clock.now();
     const oldest = this.#options.table.oldest(this.skipped?.last);
     for (const use of oldest.filter(({ usedMs }) => usedMs <= datedMsMax).take(limit)) {
-      if (use.usedMs >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
+      if (ageFrom(use.usedMs) >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
       selected.push(use);
       bytes -= use.bytes;
     }

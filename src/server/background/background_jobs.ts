@@ -15,6 +15,7 @@ import { expireUploads, UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expir
 import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { replacesMinio } from "../deployments/minio_volume.ts";
+import { CLOCK_INTERVAL_MS, ClockWatch } from "./clock_watch.ts";
 import { createIntegrityJobs } from "./integrity_jobs.ts";
 import { locateMirrors } from "./mirror_settings.ts";
 import { exposeValues } from "../metrics/descriptions.ts";
@@ -55,6 +56,10 @@ export async function openJobs(
   const common = { store, clock, timers: systemTimers, log, region, isCluster };
   const mirroring = await locateMirrors(config, log, usesMirrorWorkers);
   const opened = new AsyncDisposableStack();
+  // A test moves the clock on purpose.
+  const clockWatch = config.isTesting
+    ? undefined
+    : opened.use(new ClockWatch(store, config.dataDir));
 
   const sendsEvents = webhooks.length > 0 || sqs !== undefined;
   const isPaused = (): boolean => replication.isPaused;
@@ -79,6 +84,7 @@ export async function openJobs(
       ...mirroring,
       dataDir: config.dataDir,
       drill: config.drill,
+      serverClock: clockWatch?.clock,
       window: config.maintenanceWindow,
       isOwn: ownsEvents,
       isAlone: !isCluster,
@@ -87,11 +93,13 @@ export async function openJobs(
     }),
   );
   const copies = { open: (bucket: string) => replication.checkCopies(bucket) };
+  const openAges = clockWatch && ((bucket: string) => clockWatch.openAges(bucket, replication));
   const folder = `${config.dataDir}/.index/reads`;
   const quotas = opened.use(
     new Quotas({
       ...common,
       copies,
+      openAges,
       fileChanges,
       folder,
       room: deployment.room,
@@ -106,7 +114,7 @@ export async function openJobs(
   }
   // A test expects expiry as soon as it has advanced the clock.
   const window = config.isTesting ? undefined : windowFor(config.maintenanceWindow, dayMs);
-  const expiring = { ...common, isOwn: ownsLifecycle };
+  const expiring = { ...common, openAges, isOwn: ownsLifecycle };
   const lifecycle = new Lifecycle({ ...expiring, copies, dayMs, window, fileChanges });
   const integrity = createIntegrityJobs({
     config,
@@ -163,6 +171,13 @@ export async function openJobs(
     ...integrity.jobs,
     ...deployment.jobs ?? [],
   ];
+  if (clockWatch !== undefined) {
+    jobs.push({
+      name: "clock",
+      intervalMs: CLOCK_INTERVAL_MS,
+      run: (pass) => clockWatch.run(pass),
+    });
+  }
   if (sendsEvents) {
     const run: Job["run"] = (pass) => events.refreshReadRules(pass);
     jobs.push({ name: "read events", intervalMs: READ_NOTIFICATIONS_MS, run });
@@ -177,6 +192,7 @@ export async function openJobs(
     cipher,
     quotas,
     publicAcls,
+    clockWatch,
     /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
     replaceKeys(pairs: readonly KeyPair[]) {
       cipher.replace(pairs);

@@ -52,7 +52,15 @@ export interface LifecycleTime {
   readonly nowMs: number;
   /** The length of a lifecycle day, which can be shortened to test rules. */
   readonly dayMs: number;
+  /** Returns the time from which something with this date ages. The default is the date itself. */
+  readonly ageFrom?: AgeFrom;
+  /** Whether the clock is in doubt, so that no rule with a date applies. */
+  readonly isHeld?: boolean;
 }
+
+type AgeFrom = (dateMs: number) => number;
+
+const AS_DATED: AgeFrom = (dateMs) => dateMs;
 
 export type Removal =
   & { readonly rule: string; readonly version: ListedVersionEntry }
@@ -68,6 +76,7 @@ export function findExpiration(
   info: ObjectInfo,
   rules: readonly LifecycleRule[],
   dayMs: number,
+  ageFrom: AgeFrom = AS_DATED,
 ): { readonly atMs: number; readonly rule: string } | undefined {
   let first: { readonly atMs: number; readonly rule: string } | undefined;
   for (const { id, isEnabled, filter, expiration } of rules) {
@@ -75,7 +84,7 @@ export function findExpiration(
     if (!matchesObject(filter, info)) continue;
     const atMs = expiration.kind === "date"
       ? expiration.dateMs
-      : endOfDays(startOfAge(info), expiration.days, dayMs);
+      : endOfDays(startOfAge(info, ageFrom), expiration.days, dayMs);
     if (first === undefined || atMs < first.atMs) first = { atMs, rule: id };
   }
   return first;
@@ -87,7 +96,7 @@ export function findExpiration(
 export function findRemovals(
   versions: readonly ListedVersionEntry[],
   rules: readonly LifecycleRule[],
-  { nowMs, dayMs }: LifecycleTime,
+  { nowMs, dayMs, ageFrom = AS_DATED, isHeld }: LifecycleTime,
 ): Removal[] {
   const [newest] = versions;
   if (newest === undefined) return [];
@@ -97,8 +106,8 @@ export function findRemovals(
     isLocked(version.object.meta.lock, nowMs);
   // A restored delete marker has only its original date, which the versions below it correct.
   const currentSinceMs = versions.reduce(
-    (sinceMs, it) => Math.max(sinceMs, arrivalOf(it)),
-    infoOf(newest).modifiedMs,
+    (sinceMs, it) => Math.max(sinceMs, ageFrom(arrivalOf(it))),
+    ageFrom(infoOf(newest).modifiedMs),
   );
   const purge = rules.find((rule) =>
     removesAllVersions(rule, newest, currentSinceMs, { nowMs, dayMs })
@@ -107,12 +116,14 @@ export function findRemovals(
     return [{ rule: purge.id, what: "all", version: newest, noncurrent: versions.slice(1) }];
   }
   if (newest.kind === "object") {
-    const expiration = findExpiration(newest.object, rules, dayMs);
-    if (expiration !== undefined && expiration.atMs <= nowMs) {
+    const expiration = findExpiration(newest.object, rules, dayMs, ageFrom);
+    if (expiration !== undefined && expiration.atMs <= nowMs && !isHeld) {
       removals.push({ rule: expiration.rule, what: "newest", version: newest });
     }
   } else if (versions.length === 1) {
-    const rule = rules.find((rule) => removesMarker(rule, newest.marker, { nowMs, dayMs }));
+    const rule = rules.find((rule) =>
+      removesMarker(rule, newest.marker, { nowMs, dayMs, ageFrom })
+    );
     if (rule !== undefined) removals.push({ rule: rule.id, what: "version", version: newest });
   }
   const oldestObject = versions.findLastIndex(({ kind }) => kind === "object");
@@ -121,10 +132,15 @@ export function findRemovals(
     if (successor === undefined) continue;
     // The marker of a move withholds the objects below it, so it expires only after they are gone.
     if (version.kind === "marker" && version.marker.movedTo && index < oldestObject) continue;
-    const replacedMs = Math.max(startOfAge(infoOf(successor)), arrivalOf(version));
+    // Without days, only the number of versions counts, so a wrong clock delays nothing.
+    const isOld = (days: number): boolean => {
+      const from = days === 0 ? AS_DATED : ageFrom;
+      const replacedMs = Math.max(startOfAge(infoOf(successor), from), from(arrivalOf(version)));
+      return endOfDays(replacedMs, days, dayMs) <= nowMs;
+    };
     const rule = rules.find(({ isEnabled, filter, noncurrent }) =>
       isEnabled && noncurrent !== undefined && matches(filter, version) && !isProtected(version) &&
-      index > (noncurrent.keep ?? 0) && endOfDays(replacedMs, noncurrent.days, dayMs) <= nowMs
+      index > (noncurrent.keep ?? 0) && isOld(noncurrent.days)
     );
     if (rule !== undefined) removals.push({ rule: rule.id, what: "version", version });
   }
@@ -151,19 +167,20 @@ export function listRulePrefixes(rules: readonly LifecycleRule[]): string[] {
 
 /** Returns the id of a rule under which an incomplete upload is due to be aborted. */
 export function findUploadRule(
-  { key, initiatedMs }: UploadInfo,
+  upload: UploadInfo,
   rules: readonly LifecycleRule[],
-  { nowMs, dayMs }: LifecycleTime,
+  { nowMs, dayMs, ageFrom = AS_DATED }: LifecycleTime,
 ): string | undefined {
+  const initiatedMs = ageFrom(upload.initiatedMs);
   return rules.find(({ isEnabled, filter, uploadDays }) =>
-    isEnabled && uploadDays !== undefined && key.startsWith(filter.prefix ?? "") &&
+    isEnabled && uploadDays !== undefined && upload.key.startsWith(filter.prefix ?? "") &&
     endOfDays(initiatedMs, uploadDays, dayMs) <= nowMs
   )?.id;
 }
 
 /** Returns when a version came to its key. A moved or restored one keeps its earlier date. */
-function startOfAge(info: Pick<ObjectInfo, "modifiedMs" | "arrivedMs">): number {
-  return Math.max(info.modifiedMs, info.arrivedMs ?? -Infinity);
+function startOfAge(info: Pick<ObjectInfo, "modifiedMs" | "arrivedMs">, ageFrom: AgeFrom): number {
+  return Math.max(ageFrom(info.modifiedMs), ageFrom(info.arrivedMs ?? -Infinity));
 }
 
 function arrivalOf(version: ListedVersionEntry): number {
@@ -196,12 +213,12 @@ function removesAllVersions(
 function removesMarker(
   { isEnabled, filter, expiration }: LifecycleRule,
   marker: DeleteMarker,
-  { nowMs, dayMs }: LifecycleTime,
+  { nowMs, dayMs, ageFrom = AS_DATED }: LifecycleTime,
 ): boolean {
   if (!isEnabled || expiration === undefined || !matchesMarker(filter, marker)) return false;
   if (expiration.kind === "markers") return true;
   return expiration.kind === "days" &&
-    endOfDays(marker.modifiedMs, expiration.days, dayMs) <= nowMs;
+    endOfDays(ageFrom(marker.modifiedMs), expiration.days, dayMs) <= nowMs;
 }
 
 function matches(filter: LifecycleFilter, version: ListedVersionEntry): boolean {

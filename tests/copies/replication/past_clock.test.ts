@@ -1,14 +1,16 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import {
-  acceptClock,
-  findUnansweredMs,
-  observeClock,
   placeReading,
   placeRecorded,
   placeStates,
   placeTiming,
   timeAtAge,
 } from "../../../src/copies/replication/past/past_clock.ts";
+import {
+  acceptClock,
+  findUnansweredMs,
+  observeClock,
+} from "../../../src/jobs/clock/clock_sequence.ts";
 import { findDisputed, retain, withState } from "../../../src/copies/replication/past/key_past.ts";
 import { FOREVER_MS } from "../../../src/copies/replication/past/retention.ts";
 import { parseKeep } from "../../../src/server/config/replication.ts";

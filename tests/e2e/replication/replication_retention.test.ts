@@ -154,6 +154,29 @@ for (const [name, open] of Object.entries(DEPLOYMENTS)) {
   });
 }
 
+test("during an outage, a clock that went back does not keep copied objects", async () => {
+  await using local = await openLocalBucket();
+  {
+    await using jobs = await openJobs(local.store);
+    await jobs.limit(40);
+    await jobs.job.targets.add(bucket, specOf());
+    for (const key of ["a", "b"]) await jobs.put(key);
+    await jobs.settle();
+  }
+  const now = () => Date.now() - 400 * DAY_MS;
+  await using jobs = await openJobs(local.store, { timers: { ...FAST, now } });
+  const [place] = await jobs.job.targets.list(bucket);
+  await jobs.job.refresh();
+  await until(
+    async () => (await loadProgress(local.store, bucket, place)).syncedMs <= now(),
+    "a progress that has followed the clock",
+  );
+  await target.inject({ fault: "ServiceUnavailable" });
+  for (const key of ["c", "d", "e", "f"]) await jobs.put(key);
+  await assertRejects(() => jobs.put("g"), S3Error, "until they are replicated");
+  assertEquals(await jobs.keys(), ["c", "d", "e", "f"]);
+});
+
 test("objects that predate the rule, or that a full queue missed, survive a restart", async () => {
   await using local = await openLocalBucket();
   {

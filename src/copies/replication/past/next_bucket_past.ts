@@ -1,7 +1,8 @@
 /** Computes the next version of the record that a copy has for each bucket. */
 
 import type { BucketPast } from "./bucket_past.ts";
-import { type PastClock, placeRecorded, placeStates, timeAtAge } from "./past_clock.ts";
+import type { ClockSequence } from "../../../jobs/clock/clock_sequence.ts";
+import { placeRecorded, placeStates, timeAtAge } from "./past_clock.ts";
 import type { Period } from "./retention.ts";
 
 /** The present state of a copy. Its times are positions in the sequence of changes. */
@@ -14,7 +15,7 @@ export interface BucketFacts extends
   readonly horizonMs: number;
   /** The time up to which all changes have been copied. */
   readonly syncedMs: number;
-  readonly doubt?: PastClock["doubt"];
+  readonly doubt?: ClockSequence["doubt"];
   /** Whether the copy has a record, even a damaged one. */
   readonly hasRecord: boolean;
 }
@@ -42,12 +43,12 @@ export function nextBucketPast(old: BucketPast | undefined, facts: BucketFacts):
 }
 
 /** Returns the time up to which a record says that states may have expired. */
-export function recordedHorizonMs(record: BucketPast | undefined, clock: PastClock): number {
+export function recordedHorizonMs(record: BucketPast | undefined, clock: ClockSequence): number {
   return record === undefined ? 0 : record.horizonMs ?? timeAtAge(clock, record.keepMs);
 }
 
 /** Moves the times of a record that the sequence no longer reaches, because the clock went back. */
-export function placeTimes(record: BucketPast, clock: PastClock): BucketPast {
+export function placeTimes(record: BucketPast, clock: ClockSequence): BucketPast {
   const correct = (ms: number): number => placeRecorded(clock, ms);
   const { sinceMs, horizonMs, folders } = record;
   const entries = Object.entries(folders ?? {})

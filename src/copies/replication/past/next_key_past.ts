@@ -16,7 +16,8 @@ import {
   withMove,
   withState,
 } from "./key_past.ts";
-import { type PastClock, placeStates } from "./past_clock.ts";
+import type { ClockSequence } from "../../../jobs/clock/clock_sequence.ts";
+import { placeStates } from "./past_clock.ts";
 import { AGELESS } from "./retention.ts";
 
 export interface KeyChange {
@@ -52,7 +53,7 @@ export interface KeyFacts {
   /** The time of the copy's oldest version. Only a key without a record needs it. */
   readonly oldestVersionMs?: number | undefined;
   readonly timesMs: readonly number[];
-  readonly clock?: PastClock | undefined;
+  readonly clock?: ClockSequence | undefined;
 }
 
 /** Returns the next record. The caller must still save the content that the change overwrites. */

@@ -28,7 +28,8 @@ import {
   withSaved,
 } from "./next_key_past.ts";
 import { type CurrentObject, findPast, type PastStorage } from "./past_storage.ts";
-import { type PastClock, placeStates } from "./past_clock.ts";
+import type { ClockSequence } from "../../../jobs/clock/clock_sequence.ts";
+import { placeStates } from "./past_clock.ts";
 import { entryOf, type PastManifest } from "./past_manifest.ts";
 import { AGELESS } from "./retention.ts";
 
@@ -50,7 +51,7 @@ type Share = Readonly<Record<"objects" | "bytes" | "removedBytes", number>>;
 export interface Keeping extends Causes {
   readonly keepMs: number;
   /** Returns the clock that places the changes in their sequence. */
-  readonly readClock?: () => PastClock;
+  readonly readClock?: () => ClockSequence;
   readonly nowMs: number;
   readonly usage: PastUsage;
   readonly manifest?: PastManifest | undefined;

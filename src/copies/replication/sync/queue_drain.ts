@@ -129,7 +129,11 @@ export class QueueDrain {
     if (this.#latestMs > timers.now() + CLOCK_SKEW_MS_MAX) this.#latestMs = timers.now();
     const latestMs = this.#latestMs;
     const queuedMs = await findQueuedMs(this.#options);
-    progress.syncedMs = Math.min(latestMs, queuedMs - 1);
+    const syncedMs = Math.min(latestMs, queuedMs - 1);
+    if (progress.syncedMs > Math.max(syncedMs, timers.now())) {
+      progress.formerSyncedMs = Math.max(progress.syncedMs, progress.formerSyncedMs ?? 0);
+    }
+    progress.syncedMs = syncedMs;
     progress.hasBacklog = queuedMs !== Infinity;
     this.#hasSeenEntries = progress.hasBacklog || this.#latestMs > latestMs;
   }

@@ -1,23 +1,18 @@
 /**
- * Decides how far the past of all copies may expire. It follows the clock, and remembers the
+ * Decides how far the past of all copies may expire. It asks the clock, and remembers the
  * changes that the owner has not accepted yet. Its record outlives targets and buckets.
  */
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
-import { advise, type Problem } from "../../../base/problem.ts";
-import { count, DAY_MS, formatDuration, HOUR_MS } from "../../../base/quantities.ts";
+import type { Problem } from "../../../base/problem.ts";
+import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
-import {
-  acceptClock,
-  findUnansweredMs,
-  observeClock,
-  type PastClock,
-  placeRecorded,
-  timeAtAge,
-} from "../past/past_clock.ts";
+import { type ClockSequence, findUnansweredMs } from "../../../jobs/clock/clock_sequence.ts";
+import { ServerClock } from "../../../jobs/clock/server_clock.ts";
+import { placeRecorded, timeAtAge } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
 import {
   type Burst,
@@ -59,7 +54,7 @@ export interface Hold {
 }
 
 interface HoldsRecord {
-  readonly clock?: PastClock | undefined;
+  readonly clock?: ClockSequence | undefined;
   /** The number of calls to `accept`, and the number of the last one that covered the clock. */
   readonly answers: number;
   readonly clockAnswer?: number | undefined;
@@ -72,6 +67,8 @@ interface HoldsOptions {
   readonly store: ObjectStore;
   readonly timers: Timers;
   readonly isOwn: (bucket: string) => boolean;
+  /** Defaults to a clock that knows only what the record says. */
+  readonly serverClock?: ServerClock | undefined;
 }
 
 const KEY = "replication/holds";
@@ -95,32 +92,31 @@ export class Holds {
   /** The stored record that has `#etag`, and any holds that could not be added to it. */
   #record = NONE;
   #etag: string | undefined;
-  #clock: PastClock | undefined;
+  readonly #serverClock: ServerClock;
+  /** Whether the server's clock has been compared with the one in the record. */
+  #hasClock = false;
   #clockAnswer: number | undefined;
-  /** The elapsed time of the last reading of the clock. */
-  #observedMs = 0;
+  #awaitsAnswer = false;
   /** The time of the last replacement in each held bucket, which may fall within a restore. */
   readonly #replacedMs = new Map<string, number>();
 
   constructor(options: HoldsOptions) {
     this.#options = options;
+    this.#serverClock = options.serverClock ?? new ServerClock({ timers: options.timers });
   }
 
-  get clock(): PastClock {
-    const { timers } = this.#options;
-    if (this.#clock === undefined) return { nowMs: timers.now(), skips: [] };
-    const ranMs = Math.floor(timers.elapsed() - this.#observedMs);
-    this.#observedMs += ranMs;
-    return this.#clock = observeClock(this.#clock, timers.now(), ranMs);
+  get clock(): ClockSequence {
+    if (this.#hasClock) return this.#serverClock.sequence;
+    return { nowMs: this.#options.timers.now(), skips: [] };
   }
 
   /** A value that changes when an answer or a change of the clock calls for another expiry. */
   get revision(): string {
-    const { setBackMs = 0, doubt } = this.#clock ?? {};
+    const { setBackMs = 0, doubt } = this.clock;
     return [this.#record.answers, setBackMs, doubt?.untilMs ?? 0].join(" ");
   }
 
-  readonly readClock = (): PastClock => this.clock;
+  readonly readClock = (): ClockSequence => this.clock;
 
   /** Reads the record, which any node can change. */
   async read(): Promise<void> {
@@ -129,19 +125,21 @@ export class Holds {
 
   /** Reads the record, and stores the clock if that is due. */
   async update(): Promise<void> {
-    const { store, timers } = this.#options;
+    const { store } = this.#options;
     await this.read();
     const { clock: stored, clockAnswer } = this.#record;
-    if (this.#clock === undefined) {
+    if (!this.#hasClock) {
       const activeMs = await findLastActivityMs(store);
-      const { nowMs = activeMs || timers.now(), skips = [], ahead } = stored ?? {};
+      const { nowMs = activeMs, skips = [], ahead } = stored ?? {};
       const setBackMs = stored?.setBackMs ?? (ahead && ahead.untilMs - ahead.byMs);
       // After a crash, the last change can be later than the stored clock.
       const isLater = activeMs > nowMs && activeMs - nowMs <= STORE_INTERVAL_MS && !setBackMs;
-      this.#clock = { ...stored, nowMs: isLater ? activeMs : nowMs, skips, setBackMs };
-      this.#observedMs = timers.elapsed();
-    } else if (clockAnswer !== this.#clockAnswer && this.clock.isBehind) {
-      this.#clock = acceptClock(this.clock, timers.now());
+      const resumed = { ...stored, nowMs: isLater ? activeMs : nowMs, skips, setBackMs };
+      if (nowMs > 0) this.#serverClock.adopt(resumed);
+      this.#hasClock = true;
+    } else if (clockAnswer !== this.#clockAnswer) {
+      this.#serverClock.accept();
+      await this.#serverClock.maintain(false);
     }
     this.#clockAnswer = clockAnswer;
     const { nowMs, isBehind } = this.clock;
@@ -149,9 +147,21 @@ export class Holds {
     if (isStale || isBehind !== stored?.isBehind) await this.storeClock();
   }
 
+  /** While this node's clock has a problem, looks for an answer that another node has received. */
+  async followAnswers(): Promise<void> {
+    const hasProblem = this.#serverClock.listProblems().length > 0;
+    if (hasProblem && !this.#awaitsAnswer) {
+      // An answer from before the problem does not cover it.
+      await this.read();
+      this.#clockAnswer = this.#record.clockAnswer;
+    }
+    this.#awaitsAnswer = hasProblem;
+    if (hasProblem) await this.update();
+  }
+
   /** Ignores a failure, because an older stored time only delays the expiry. */
   async storeClock(): Promise<void> {
-    if (this.#clock === undefined || !this.#options.isOwn(SYSTEM_BUCKET)) return;
+    if (!this.#hasClock || !this.#options.isOwn(SYSTEM_BUCKET)) return;
     await this.#change(() => ({ clock: this.clock })).catch(() => {});
   }
 
@@ -259,7 +269,7 @@ export class Holds {
     check?: (messages: string[]) => void,
   ): Promise<string[]> {
     await this.update();
-    const clock = bucket === undefined ? this.#listClockProblems() : [];
+    const clock = bucket === undefined ? this.#serverClock.listProblems() : [];
     let ended: Hold[] = [];
     await this.#change((old) => {
       if (bucket !== undefined) check?.(this.listMessages(bucket));
@@ -280,18 +290,7 @@ export class Holds {
   }
 
   listProblems(lapseMs = HOUR_MS): Problem[] {
-    return [...this.#list(lapseMs).map(describeHold), ...this.#listClockProblems()];
-  }
-
-  #listClockProblems(): Problem[] {
-    const behindMs = findUnansweredMs(this.clock);
-    if (behindMs === undefined) return [];
-    return [{
-      kind: "clock-behind",
-      subject: "",
-      message: `the clock went back by ${formatDuration(behindMs)}, so no copy's past expires`,
-      actions: advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
-    }];
+    return [...this.#list(lapseMs).map(describeHold), ...this.#serverClock.listProblems()];
   }
 
   #list(lapseMs: number): Hold[] {

@@ -46,6 +46,8 @@ export interface Progress {
   comparedMs: number;
   /** The time up to which all queued changes have been processed. */
   syncedMs: number;
+  /** The highest value from which `syncedMs` has followed a clock that went back. */
+  formerSyncedMs?: number;
   /** Whether the queue had entries. Another peer may not have received them yet. */
   hasBacklog?: boolean;
   /** The reason why nothing can be copied at the moment. */

@@ -138,7 +138,9 @@ class TargetCheck implements AsyncDisposable {
       if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
       // A target that refuses the credentials or has lost its bucket may have lost the copies.
       if (!isServerDown(error)) return "its replication target refuses requests";
-      return isSent(info, target, progress) ? undefined : NOT_COPIED;
+      // The key is not queued, so a step back of the clock does not make it unsent again.
+      const syncedMs = Math.max(progress.syncedMs, progress.formerSyncedMs ?? 0);
+      return isSent(info, target, { ...progress, syncedMs }) ? undefined : NOT_COPIED;
     }
     try {
       return await this.#within(destination, this.#ask(destination, info, progress));

@@ -17,6 +17,7 @@ const PURPOSES: Readonly<Record<string, string>> = {
   "quotas": "Enforces bucket quotas",
   "caches": "Saves the last uses, and removes unused objects",
   "cache space": "Evicts from caches when their disk is nearly full",
+  "clock": "Notices a wrong clock",
   "access logs": "Writes access logs to buckets",
   "replication": "Copies changes to other servers",
   "events": "Delivers event notifications",

@@ -1,0 +1,238 @@
+/**
+ * The one record of what this server's clock has done: whether it has gone back, and when it has
+ * jumped. Every rule about age asks it, and so does the past of the copies.
+ */
+
+import { dirname } from "node:path";
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
+import type { Timers } from "../../base/async/timers.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { unlessThrown } from "../../base/errors.ts";
+import { advise, type Problem } from "../../base/problem.ts";
+import { DAY_MS, formatDuration } from "../../base/quantities.ts";
+import { type Ages, heldAges } from "./ages.ts";
+import {
+  acceptClock,
+  type ClockSequence,
+  findUnansweredMs,
+  observeClock,
+  type Span,
+} from "./clock_sequence.ts";
+import { describeLocks, type MisdatedLocks } from "./misdated_locks.ts";
+import {
+  acceptDates,
+  addJump,
+  addLate,
+  ageFrom,
+  listUnset,
+  markSet,
+  type WrongDates,
+} from "./wrong_dates.ts";
+
+export interface ServerClockOptions {
+  readonly timers: Timers;
+  /** The file of the record. Without it, the record is kept only in memory. */
+  readonly path?: string;
+  /** Returns the machine's uptime. Unlike `Timers.elapsed`, it advances during a suspension. */
+  readonly readUptimeMs?: () => number;
+}
+
+interface ClockRecord {
+  readonly sequence: ClockSequence;
+  readonly dates: WrongDates;
+  /** The wrong dates that have not been searched for locked versions yet. */
+  readonly unsearched: readonly Span[];
+  readonly locks: readonly MisdatedLocks[];
+}
+
+/** The age at which the stored reading is renewed after a write. See the margin of a late span. */
+const STORE_INTERVAL_MS = 600_000;
+const UNSEARCHED_MAX = 200;
+
+export class ServerClock implements AsyncDisposable {
+  readonly #options: ServerClockOptions;
+  readonly #saves = new KeyedQueue();
+  #record: ClockRecord;
+  /** The elapsed time and the uptime of the last reading. */
+  #observedMs: number;
+  #uptimeMs: number;
+  /** The first reading since the server started, or since the clock was last corrected. */
+  #steadyMs: number;
+  /** The elapsed time of the last save. */
+  #savedMs = 0;
+  /** Whether the file lacks more than the latest reading. */
+  #isChanged = false;
+
+  constructor(options: ServerClockOptions) {
+    const { timers, path } = options;
+    this.#options = options;
+    this.#observedMs = timers.elapsed();
+    this.#uptimeMs = options.readUptimeMs?.() ?? 0;
+    this.#steadyMs = timers.now();
+    this.#record = (path === undefined ? undefined : readRecord(path)) ?? {
+      sequence: { nowMs: this.#steadyMs, skips: [] },
+      dates: { jumps: [], late: [] },
+      unsearched: [],
+      locks: [],
+    };
+    this.#resume(this.#record.sequence);
+  }
+
+  get sequence(): ClockSequence {
+    return this.#observe().sequence;
+  }
+
+  get unsearched(): readonly Span[] {
+    return this.#observe().unsearched;
+  }
+
+  readAges(): Ages {
+    // The time is read first, so that the record knows of any jump that it includes.
+    const nowMs = this.#options.timers.now();
+    const { sequence, dates } = this.#observe();
+    if (findUnansweredMs(sequence) !== undefined) return heldAges(nowMs);
+    return { nowMs, isHeld: false, ageFrom: (ms) => ageFrom(dates, ms) };
+  }
+
+  /** Continues the sequence that the copies have stored, unless that would hide a step back. */
+  adopt(stored: ClockSequence): void {
+    const { isBehind, nowMs } = this.sequence;
+    if (!isBehind || stored.nowMs > nowMs) this.#resume(stored);
+  }
+
+  /** Takes the present reading as right, and ends the problems that `listProblems` has named. */
+  accept(): void {
+    const { sequence, dates } = this.#observe();
+    this.#change({ locks: [] });
+    if (!sequence.isBehind) return;
+    const nowMs = this.#steadyMs = this.#options.timers.now();
+    const accepted = acceptClock(sequence, nowMs);
+    this.#change({
+      sequence: accepted,
+      dates: acceptDates(dates, accepted.setBackMs ?? nowMs, nowMs),
+    });
+    if (findUnansweredMs(sequence) === undefined) return;
+    // Of the dates that were ahead, only those in the future can be told from right ones.
+    this.#suspect([{ fromMs: nowMs + DAY_MS, untilMs: sequence.nowMs }]);
+  }
+
+  /** Records the result of a search of these spans. */
+  noteLocks(searched: readonly Span[], found: readonly MisdatedLocks[]): void {
+    const { unsearched, locks } = this.#record;
+    const others = locks.filter(({ bucket }) => !found.some((it) => it.bucket === bucket));
+    const sums = found.map((it) => ({
+      ...it,
+      versions: it.versions + (locks.find(({ bucket }) => bucket === it.bucket)?.versions ?? 0),
+    }));
+    this.#change({
+      unsearched: unsearched.filter((span) => !searched.includes(span)),
+      locks: [...others, ...sums],
+    });
+  }
+
+  listProblems(): Problem[] {
+    const { sequence, locks } = this.#observe();
+    const behindMs = findUnansweredMs(sequence);
+    const problems = locks.map(describeLocks);
+    if (behindMs === undefined) return problems;
+    return [...problems, {
+      kind: "clock-behind",
+      subject: "",
+      message: `the clock went back by ${formatDuration(behindMs)}, so nothing expires by age`,
+      actions: advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
+    }];
+  }
+
+  /**
+   * Takes a reading, and saves what it has shown. The reading itself is saved only if `isBusy`, so
+   * that an idle disk can sleep. A failure is ignored, and the next call tries again.
+   */
+  async maintain(isBusy: boolean): Promise<void> {
+    this.#observe();
+    const isStale = this.#observedMs - this.#savedMs >= STORE_INTERVAL_MS;
+    if (this.#isChanged || (isBusy && isStale)) await this.#save();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#save();
+  }
+
+  /** Continues a stored sequence. The time since then is a stop, which is not a jump. */
+  #resume(stored: ClockSequence): void {
+    this.#change({ sequence: observeClock(stored, this.#options.timers.now(), 0) });
+    this.#observedMs = this.#options.timers.elapsed();
+  }
+
+  #observe(): ClockRecord {
+    const { timers, readUptimeMs } = this.#options;
+    const readMs = timers.now();
+    const ranMs = Math.floor(timers.elapsed() - this.#observedMs);
+    this.#observedMs += ranMs;
+    const old = this.#record.sequence;
+    const sequence = observeClock(old, readMs, ranMs);
+    this.#record = { ...this.#record, sequence };
+    const { dates } = this.#record;
+    const unset = listUnset(dates);
+    if (findUnansweredMs(sequence) !== undefined) {
+      const later = addLate(dates, { fromMs: readMs - ranMs, untilMs: readMs });
+      this.#isChanged ||= listUnset(later).length !== unset.length;
+      this.#record = { ...this.#record, dates: later };
+    } else if (unset.length > 0) {
+      this.#change({ dates: markSet(dates, readMs) });
+      this.#suspect(unset);
+      this.#steadyMs = readMs;
+    }
+    if (readUptimeMs === undefined || ranMs > 0 || readMs - old.nowMs > DAY_MS) {
+      const uptimeMs = readUptimeMs?.() ?? 0;
+      this.#noteJump(old.nowMs + Math.max(ranMs, uptimeMs - this.#uptimeMs), readMs);
+      this.#uptimeMs = uptimeMs;
+    }
+    return this.#record;
+  }
+
+  #noteJump(expectedMs: number, readMs: number): void {
+    if (readMs - expectedMs <= DAY_MS) return;
+    this.#change({ dates: addJump(this.#record.dates, { fromMs: expectedMs, untilMs: readMs }) });
+    this.#suspect([{ fromMs: this.#steadyMs, untilMs: expectedMs }]);
+    this.#steadyMs = readMs;
+  }
+
+  #suspect(spans: readonly Span[]): void {
+    const added = spans.filter(({ fromMs, untilMs }) => fromMs <= untilMs);
+    this.#change({ unsearched: [...this.#record.unsearched, ...added].slice(-UNSEARCHED_MAX) });
+  }
+
+  #change(fields: Partial<ClockRecord>): void {
+    this.#record = { ...this.#record, ...fields };
+    this.#isChanged = true;
+  }
+
+  async #save(): Promise<void> {
+    const { path } = this.#options;
+    if (path === undefined) return;
+    await this.#saves.run("", async () => {
+      const record = this.#observe();
+      // A power failure may lose a mere reading, but never the record of a wrong clock.
+      const isUnsynced = record.dates.jumps.length + record.dates.late.length === 0;
+      this.#isChanged = false;
+      this.#savedMs = this.#observedMs;
+      try {
+        diskFiles.makeDirectory(dirname(path), PRIVATE_FOLDER);
+        await replaceFile(diskFiles, path, JSON.stringify(record), { isUnsynced });
+      } catch {
+        this.#isChanged = true;
+      }
+    });
+  }
+}
+
+/** Returns undefined for a missing or damaged file. */
+function readRecord(path: string): ClockRecord | undefined {
+  const record = unlessThrown(Error, () => readJsonFile<ClockRecord | null>(path));
+  if (!record || !Number.isFinite(record.sequence?.nowMs)) return undefined;
+  const { sequence, dates, unsearched, locks } = record;
+  const lists = [sequence.skips, dates?.jumps, dates?.late, unsearched, locks];
+  return lists.every(Array.isArray) ? record : undefined;
+}

@@ -1,0 +1,38 @@
+/** Tests the owner's answer about the clock among nodes that share one store. */
+
+import { assertEquals } from "@std/assert";
+import { systemTimers } from "../../../src/base/async/timers.ts";
+import { DAY_MS } from "../../../src/base/quantities.ts";
+import { Holds } from "../../../src/copies/replication/targets/holds.ts";
+import { ServerClock } from "../../../src/jobs/clock/server_clock.ts";
+import { openMemoryStore } from "../../support/stores/memory_store.ts";
+
+Deno.test("one answer covers the clocks of all nodes, but no later step back", async () => {
+  const store = await openMemoryStore();
+  let wrongMs = 0;
+  const timers = { ...systemTimers, now: () => Date.now() + wrongMs };
+  const nodes = [true, false].map((isOwner) => {
+    const serverClock = new ServerClock({ timers });
+    return { serverClock, holds: new Holds({ store, timers, serverClock, isOwn: () => isOwner }) };
+  });
+  const listHeld = async () => {
+    for (const { holds } of nodes) await holds.followAnswers();
+    return nodes.map(({ serverClock }) => serverClock.readAges().isHeld);
+  };
+  for (const { holds } of nodes) {
+    wrongMs -= DAY_MS;
+    assertEquals(await listHeld(), [true, true]);
+    assertEquals((await holds.accept(undefined)).length, 1);
+    for (let run = 0; run < 2; run++) assertEquals(await listHeld(), [false, false]);
+    await holds.accept(undefined);
+  }
+});
+
+Deno.test("a step back is noticed from the record that release 1.0.0-rc.3 has left", async () => {
+  const store = await openMemoryStore();
+  await new Holds({ store, timers: systemTimers, isOwn: () => true }).update();
+  const timers = { ...systemTimers, now: () => Date.now() - DAY_MS };
+  const serverClock = new ServerClock({ timers });
+  await new Holds({ store, timers, serverClock, isOwn: () => true }).update();
+  assertEquals(serverClock.readAges().isHeld, true);
+});
