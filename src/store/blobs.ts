@@ -6,6 +6,7 @@
 
 import { retryOn } from "../base/async/backoff.ts";
 import type { FileAccess } from "../base/disk/files.ts";
+import type { BodyMd5 } from "../base/hashes/body_md5.ts";
 import type {
   Body,
   BodyDigest,
@@ -24,6 +25,8 @@ export interface BlobTarget extends KeyAddress {
   readonly partSizes?: readonly number[] | undefined;
   /** Returns the hash of the stored bytes after the body has ended, if it is not their digest. */
   readonly contentHash?: (() => string) | undefined;
+  /** See `PutRequest.ignoresMd5`. */
+  readonly ignoresMd5?: boolean | undefined;
   /** The upload and part number, if the blob is a part of a multipart upload. */
   readonly part?: Pick<UploadAddress, "uploadId"> & { readonly number: number };
 }
@@ -39,6 +42,9 @@ export interface BlobTarget extends KeyAddress {
  */
 export type ReadPurpose = "download" | "partCopy" | "verification" | "comparison";
 
+/** Waits for the memory to copy `size` bytes. */
+export type TakeTurn = (size: number) => Promise<Disposable | undefined>;
+
 export interface Blobs<Blob> {
   /**
    * Stores a body. On return the bytes are durable, or become durable with the index change that
@@ -49,6 +55,8 @@ export interface Blobs<Blob> {
     target: BlobTarget,
     body: Body,
   ): Promise<{ readonly blob: Blob; readonly digest: BodyDigest }>;
+  /** Opens an MD5 for a body that is not written as it is, in the engine's worker if possible. */
+  openMd5?(sizeHint: number | undefined): BodyMd5;
   /** Returns whether `write` supports `BlobTarget.partSizes` for a body of this size. */
   hashesParts?(size: number): boolean;
   /**
@@ -71,8 +79,9 @@ export interface Blobs<Blob> {
   backdate?(blob: Blob, to: KeyAddress, mtimeMs: number): Promise<Blob | undefined>;
   /**
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
+   * An engine that copies them holds the result of `takeTurn` meanwhile.
    */
-  join(parts: readonly Blob[], to: UploadAddress): Promise<Blob>;
+  join(parts: readonly Blob[], to: UploadAddress, takeTurn?: TakeTurn): Promise<Blob>;
   /** Throws InvalidPart unless a result of `join` still has the hashes of its parts. */
   requireIntact?(blob: Blob): Promise<void>;
   /**

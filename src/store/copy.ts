@@ -88,7 +88,8 @@ async function copyHashed<Blob>(
   const bytes = object.body();
   const sizeHint = source.info.size;
   const body = digested(bytes, computed.digest);
-  const writing = core.encryptedBlobs.write({ ...request.to, sizeHint }, body, encryption);
+  const target = { ...request.to, sizeHint, ignoresMd5: true };
+  const writing = core.encryptedBlobs.write(target, body, encryption);
   const written = await writing.finally(() => cancelUnread(bytes));
   turn?.[Symbol.dispose](); // The commit may need a turn of its own.
   // A new hash does not make doubtful bytes trustworthy.

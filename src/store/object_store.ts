@@ -319,6 +319,11 @@ export interface PutRequest extends KeyAddress {
    * byte.
    */
   readonly finalize: (digest: BodyDigest) => ObjectMeta;
+  /**
+   * Whether `finalize` does not need the body's MD5. It then gets the ETag in its place, which
+   * saves a pass over the bytes with SSE-C and SSE-KMS.
+   */
+  readonly ignoresMd5?: boolean;
   readonly condition?: WriteCondition;
   /** The requested encryption. The bucket's default applies if it is omitted. */
   readonly encryption?: EncryptionRequest;
@@ -490,6 +495,8 @@ export interface PutPartRequest extends UploadAddress {
    * last byte.
    */
   readonly finalize: (digest: BodyDigest) => PartInfo["checksum"];
+  /** See `PutRequest.ignoresMd5`. */
+  readonly ignoresMd5?: boolean;
   /** Whether the body is read from another object, so that no request has reserved its buffers. */
   readonly isCopy?: boolean;
   /** The SSE-C key, which must be the one that the upload was created with. */

@@ -201,7 +201,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     using reservation = quota && await this.#core.reserveForBody(bucket, quota, sizeHint);
     const encryption = encryptionOfNew(settings, request.encryption);
     const written = await this.#core.encryptedBlobs.write(
-      { bucket, key, sizeHint },
+      { bucket, key, sizeHint, ignoresMd5: request.ignoresMd5 },
       body,
       encryption,
     );

@@ -5,8 +5,14 @@
 
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
-import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
-import { BlobGone, type Blobs, type BlobTarget, type ReadPurpose } from "../../store/blobs.ts";
+import { type BodyMd5, openBodyMd5 } from "../../base/hashes/body_md5.ts";
+import {
+  BlobGone,
+  type Blobs,
+  type BlobTarget,
+  type ReadPurpose,
+  type TakeTurn,
+} from "../../store/blobs.ts";
 import { findHashedFile, recordDamage, requireSound } from "./object_file.ts";
 import { FileVerifier } from "./read_verifier.ts";
 import type { WantedFile } from "./sums_learner.ts";
@@ -224,7 +230,11 @@ export class FileBlobs implements Blobs<FileBlob> {
     return Object.assign({}, blob, { mtime });
   }
 
-  async join(parts: readonly FileBlob[], to: UploadAddress): Promise<FileBlob> {
+  async join(
+    parts: readonly FileBlob[],
+    to: UploadAddress,
+    takeTurn?: TakeTurn,
+  ): Promise<FileBlob> {
     await this.#prepare(to);
     const rows = parts.flatMap((part) => part.kind === "part" ? part.row : []);
     const size = rows.reduce((sum, row) => sum + row.size, 0);
@@ -233,6 +243,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       part.kind === "part" && part.md5 ? { hash: part.md5, size: part.row.size } : []
     );
     const joined = await this.#newFile(to, async (temp) => {
+      using _turn = await takeTurn?.(size);
       await this.#requireRoom(to.bucket, size);
       using target = await this.#context.files.openWritable(temp);
       for (const row of rows) await this.#append(to, row, target);
@@ -256,6 +267,10 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   open(info: ObjectInfo, blob: FileBlob, purpose: ReadPurpose = "download"): Promise<OpenObject> {
     return this.#reader.open(info, blob, purpose);
+  }
+
+  openMd5(sizeHint: number | undefined): BodyMd5 {
+    return openBodyMd5(this.#context.md5Thread.share(sizeHint), sizeHint);
   }
 
   hashesParts(size: number): boolean {
@@ -346,8 +361,8 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   #receiveOptions(target: BlobTarget, reserve: DiskReserve): Omit<ReceiveOptions, "bytesMax"> {
     const { bucket, sizeHint, partSizes, contentHash } = target;
-    const { temps, files, md5Thread, isStrict, clock, sums, verifiesReads } = this.#context;
-    const openMd5 = (size: number | undefined) => openBodyMd5(md5Thread.share(size), size);
+    const { temps, files, isStrict, clock, sums, verifiesReads } = this.#context;
+    const openMd5 = (size: number | undefined) => this.openMd5(size);
     return {
       temps,
       files,

@@ -34,7 +34,7 @@ const ONLY_PART = 1;
 
 export interface Written<Blob> {
   readonly blob: Blob;
-  /** The digest of the plaintext. */
+  /** The digest of the plaintext, except as `PutRequest.ignoresMd5` allows. */
   readonly digest: BodyDigest;
   /** The encryption metadata, if the bytes were encrypted. */
   readonly encryption?: Encryption & Required<Pick<Encryption, "bytes">>;
@@ -232,7 +232,11 @@ export class EncryptedBlobs<Blob> {
     const key = await openObjectKey(encryption, customerKey, this.#masterKeys);
     const number = target.part?.number ?? ONLY_PART;
     const { sizeHint } = target;
-    using plainMd5 = openBodyMd5(undefined, sizeHint);
+    // S3 uses the MD5 of the plaintext as the ETag only with SSE-S3.
+    const isEtag = encryption.kind === "AES256";
+    using plainMd5 = isEtag || !target.ignoresMd5
+      ? this.#blobs.openMd5?.(sizeHint) ?? openBodyMd5(undefined, sizeHint)
+      : undefined;
     let plainSize: number | undefined;
     const trailer = (size: number) => encodeTrailer(encryption, { number, size: plainSize = size });
     const { blob, digest: { md5, size } } = await this.#blobs.write(
@@ -240,9 +244,8 @@ export class EncryptedBlobs<Blob> {
       encryptBody(body, key, number, trailer, plainMd5),
     );
     if (plainSize === undefined) throw new Error("the body hasn't ended");
-    const digest = { md5: await plainMd5.digest(), size: plainSize };
-    // S3 uses the MD5 of the plaintext as the ETag only with SSE-S3.
-    const etag = encryption.kind === "AES256" ? digest.md5 : md5;
+    const digest = { md5: await plainMd5?.digest() ?? md5, size: plainSize };
+    const etag = isEtag ? digest.md5 : md5;
     const bytes = { plain: { size: digest.size, etag }, stored: { size, etag: md5 } };
     return { blob, digest, encryption: { ...encryption, bytes } };
   }

@@ -35,6 +35,7 @@ export const putObject: ObjectHandler = async (call) => {
     ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(condition !== undefined && { condition }),
     ...(encryption !== undefined && { encryption }),
+    ignoresMd5: payload.contentMd5 === undefined,
     finalize: (digest) => ({
       ...meta,
       checksum: { ...incoming.check(digest), type: "FULL_OBJECT" },

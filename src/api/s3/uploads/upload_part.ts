@@ -63,6 +63,7 @@ export const uploadPart: ObjectHandler = async (call) => {
     body: computed?.body ?? incoming.body,
     ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(customerKey !== undefined && { customerKey }),
+    ignoresMd5: payload.contentMd5 === undefined,
     finalize: (digest) => {
       const checksum = incoming.check(digest);
       if (computed === undefined) return checksum;
@@ -141,6 +142,7 @@ async function copyPart(
     body,
     sizeHint,
     isCopy: true,
+    ignoresMd5: true,
     finalize: checksum,
     access: object.accessOfCopy,
     mustEncrypt: usesMasterKey(object.info.meta.encryption),

@@ -4,6 +4,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
+import { type BodyMd5, openBodyMd5 } from "../../../base/hashes/body_md5.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Blobs, BlobTarget, ReadPurpose } from "../../../store/blobs.ts";
 import { ObjectDamaged } from "../../../store/damaged_objects.ts";
@@ -45,6 +46,10 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     const options = target.part === undefined ? intake : { ...intake, inlineBytes: 0 };
     const blockBytes = blockBytesFor(target.sizeHint, target.part?.number);
     return await storeBody(body, target.sizeHint, options, blockBytes);
+  }
+
+  openMd5(sizeHint: number | undefined): BodyMd5 {
+    return openBodyMd5(this.#options.intake.md5Thread?.share(sizeHint), sizeHint);
   }
 
   /** Copies no bytes, because the copy refers to the same blocks as the source. */

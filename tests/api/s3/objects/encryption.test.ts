@@ -314,3 +314,23 @@ Deno.test("a part that is copied from an encrypted object stays encrypted", asyn
   assertEquals(encryptionOf(done.headers), AES);
   assertEquals(md5((await send("GET", path)).bytes), md5(body.subarray(5, 70_005)));
 });
+
+Deno.test("Content-MD5 is compared with the plaintext, whatever the ETag is", async () => {
+  const { send } = await openServer();
+  const large = patternBytes(600_000);
+  const digestOf = (bytes: Uint8Array) => createHash("md5").update(bytes).digest("base64");
+  for (const encryption of [AES, KMS, CUSTOMER]) {
+    const created = await send("POST", `${PATH}?uploads`, { headers: encryption });
+    const part = `${PATH}?partNumber=1&uploadId=${textOf(created.text, "UploadId")}`;
+    for (const path of [PATH, part]) {
+      const sent = path === PATH || encryption === CUSTOMER ? encryption : {};
+      const put = (headers = {}) =>
+        send("PUT", path, { body: large, headers: { ...sent, ...headers } });
+      assertEquals((await put({ "content-md5": digestOf(body) })).code, "BadDigest");
+      for (const reply of [await put({ "content-md5": digestOf(large) }), await put()]) {
+        assertEquals(reply.status, 200, reply.text);
+        assertEquals(reply.headers.get("etag") === `"${md5(large)}"`, encryption === AES);
+      }
+    }
+  }
+});
