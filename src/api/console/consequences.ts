@@ -31,7 +31,7 @@ export type PlannedAction =
   & { readonly bucket: string }
   & (
     | { readonly action: "deleteBucket" | "accept" }
-    | { readonly action: "evict"; readonly bytes: number }
+    | { readonly action: "evict"; readonly bytes: number; readonly dropsUnsent?: boolean }
     /** `rules` is a lifecycle configuration. */
     | { readonly action: "expire"; readonly rules: string }
     /** A key that ends in a slash, or is empty, stands for everything below it. */
@@ -132,7 +132,8 @@ async function previewAcceptance({ admin, services }: Asking, { name }: BucketIn
 async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Fields) {
   await requireAccess(asking, { need: "own", actions: ["PutBucketQuota"], bucket: bucket.name });
   const bytes = fields.integer("bytes", 1, Number.MAX_SAFE_INTEGER) ?? 0;
-  return await announceEviction(asking.services, bucket, bytes);
+  const quota = { bytes, ...(fields.boolean("dropsUnsent") && { dropsUnsent: true as const }) };
+  return await announceEviction(asking.services, bucket, quota);
 }
 
 /** Applies the rules with the code of the lifecycle job, at the time of its next daily run. */

@@ -140,6 +140,22 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     await until(async () => !await isHeld(), "the answer");
   });
 
+  await step("dropping unsent files needs an answer", async () => {
+    await server.must("PUT", "/camera");
+    const expiring = EVICTING.replace("</Quota>", "<UnusedSeconds>9000</UnusedSeconds></Quota>");
+    await server.must("PUT", "/camera?quota", expiring);
+    await user.open("settings/camera", "with eviction");
+    await press("ChangeSize limit");
+    await fill("When the bucket is full", "drop-unsent");
+    await press("Save");
+    await sees("even those that have not been replicated yet");
+    await sees("Unused files will no longer expire.");
+    await user.has("/camera?quota", "<UnusedSeconds>9000<");
+    await press("Evict unsent files too");
+    await seesDialogs(0);
+    await user.has("/camera?quota", "<StorageQuota>17000<", "<DropUnsent>true<");
+  });
+
   await step("eviction in a served folder needs an answer", async () => {
     assertMatch(
       (await server.send("PUT", "/family?quota", EVICTING)).text,

@@ -34,7 +34,7 @@ export const QUOTA: Setting = {
     if (quota.dropsUnsent && !(store instanceof Store && store.index.tree !== undefined)) {
       throw invalidRequest("DropUnsent needs a single server. A cluster does not support it.");
     }
-    if (quota.bytes > 0 && quota.whenFull === "evict") await checkEviction(call, quota.bytes);
+    if (quota.bytes > 0 && quota.whenFull === "evict") await checkEviction(call, quota);
     return { settings: { quota: quota.bytes === 0 ? null : JSON.stringify(quota) } };
   }),
 };
@@ -42,14 +42,15 @@ export const QUOTA: Setting = {
 /** A served folder holds its owner's files, so it starts to evict only with an approval. */
 async function checkEviction(
   { operation: { bucket }, request, services }: BucketCall,
-  bytes: number,
+  quota: Quota,
 ): Promise<void> {
   const approval = request.headers.get(APPROVAL_HEADER);
   if (approval === undefined && findServedPath(services.store, bucket) === undefined) return;
   const info = await requireAvailableBucket(services.store, bucket);
   if (approval === undefined && isCache(info.settings)) return;
-  const announcement = await announceEviction(services, info, bytes);
+  const announcement = await announceEviction(services, info, quota);
   if (approval !== undefined) return requireApproved(approval, announcement);
+  const { bytes } = quota;
   const advice = bytes < MiB
     ? "confirm it in the console, or run this command, whose smallest size is 1M"
     : "run";

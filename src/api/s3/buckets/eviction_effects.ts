@@ -5,7 +5,7 @@ import { covers } from "../../../copies/replication/targets/server_target.ts";
 import { HEADROOM_SHARE } from "../../../jobs/quotas/cache.ts";
 import { allVersions } from "../../../store/all_versions.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { isCache } from "../../../store/quota.ts";
+import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import { Store } from "../../../store/store.ts";
 import type { Announcement } from "../approval.ts";
@@ -14,7 +14,7 @@ import type { Services } from "../call.ts";
 export async function announceEviction(
   services: Pick<Services, "store" | "loadReplication">,
   bucket: BucketInfo,
-  limitBytes: number,
+  { bytes: limitBytes, dropsUnsent }: Pick<Quota, "bytes" | "dropsUnsent">,
 ): Promise<Announcement> {
   const { name, settings } = bucket;
   let files = 0;
@@ -38,7 +38,11 @@ export async function announceEviction(
       `${formatBytes(bytes)}, and its limit will be ${formatBytes(limitBytes)}.`
     : `No file is deleted now, because ${name} is below the limit.`;
   const lasting = [
-    "Whenever the bucket is full, its least recently used files are permanently deleted.",
+    dropsUnsent
+      ? "Whenever the bucket is full, its oldest files are permanently deleted, even those that " +
+        "have not been replicated yet."
+      : "Whenever the bucket is full, its least recently used files are permanently deleted.",
+    ...dropsUnsent && findQuota(settings)?.unusedMs ? ["Unused files will no longer expire."] : [],
     ...folder === undefined ? [] : [`That deletes the files in the folder ${folder}.`],
     ...left.map(({ url }) => `The bucket will no longer be copied to ${url}.`),
   ];

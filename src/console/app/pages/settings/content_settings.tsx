@@ -21,6 +21,7 @@ const WHEN_FULL = {
 
 const bytesOf = (root: Tree): number => Number(textIn(root, "StorageQuota"));
 const evicts = (root: Tree): boolean => bytesOf(root) > 0 && textIn(root, "WhenFull") === "evict";
+const drops = (root: Tree): boolean => textIn(root, "DropUnsent") === "true";
 
 export const QUOTA = formSetting({
   name: "quota",
@@ -31,7 +32,7 @@ export const QUOTA = formSetting({
     bytesOf(root) === 0
       ? "Off"
       : formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : "") +
-        (textIn(root, "DropUnsent") === "true" ? ", even of unsent objects" : ""),
+        (drops(root) ? ", even of unsent objects" : ""),
   render: ({ document, bind }, bucket) => ({
     children: (
       <>
@@ -39,18 +40,28 @@ export const QUOTA = formSetting({
         <Choice label="When the bucket is full" {...bind("whenFull")} options={WHEN_FULL} />
       </>
     ),
-    ask: (edited, { onClose, onConfirm }) =>
-      evicts(edited) && document && (!evicts(document) || bytesOf(edited) < bytesOf(document)) && (
+    ask(edited, { onClose, onConfirm }) {
+      const action = document && findHarshChange(document, edited);
+      return action && (
         <ConsequenceDialog
           title={`Evict files from ${bucket}?`}
-          action={evicts(document) ? "Lower the limit" : "Turn on eviction"}
-          planned={{ action: "evict", bucket, bytes: bytesOf(edited) }}
+          action={action}
+          planned={{ action: "evict", bucket, bytes: bytesOf(edited), dropsUnsent: drops(edited) }}
           onClose={onClose}
           onConfirm={({ approval }) => onConfirm(approval)}
         />
-      ),
+      );
+    },
   }),
 });
+
+/** Names the change of a quota, if the new quota deletes files that the old one keeps. */
+function findHarshChange(old: Tree, edited: Tree): string | undefined {
+  if (!evicts(edited)) return undefined;
+  if (!evicts(old)) return "Turn on eviction";
+  if (drops(edited) && !drops(old)) return "Evict unsent files too";
+  return bytesOf(edited) < bytesOf(old) ? "Lower the limit" : undefined;
+}
 
 export const ENCRYPTION = formSetting({
   name: "encryption",
