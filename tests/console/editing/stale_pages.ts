@@ -54,6 +54,55 @@ const SETTINGS = {
   ],
 };
 
+/** Stores the version "oldest" of a key, and then suspends versioning. */
+async function suspendAfter(server, bucket, key) {
+  const setVersioning = (status) =>
+    server.must(
+      "PUT",
+      `/${bucket}?versioning`,
+      `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
+    );
+  await setVersioning("Enabled");
+  await server.must("PUT", `/${bucket}/${key}`, "oldest");
+  await setVersioning("Suspended");
+}
+
+/** Needs a server without a copy, whose past would add states to the list of versions. */
+export async function testSuspendedRestores(step, user): Promise<void> {
+  const { server, press, sees, seesDialogs } = user;
+
+  await step("a stale Restore does not delete what has replaced a delete marker", async () => {
+    await server.must("PUT", "/paused");
+    await suspendAfter(server, "paused", "a.txt");
+    await server.must("DELETE", "/paused/a.txt");
+    await user.open("objects/paused/?key=a.txt", "Versions");
+    await server.must("PUT", "/paused/a.txt", "newer");
+    await press("Restore");
+    await sees("nothing was restored");
+    assertEquals(await user.read("/paused/a.txt"), "newer");
+  });
+
+  await step("Restore asks before it overwrites content that has no version", async () => {
+    await user.open("objects/paused/?key=a.txt", "Versions");
+    await press("Restore");
+    await sees("The restore overwrites the content that was written without versioning");
+    await press("Cancel");
+    await seesDialogs(0);
+    assertEquals(await user.read("/paused/a.txt"), "newer");
+    await press("Restore", "Overwrite");
+    await sees("Version restored");
+    assertEquals(await user.read("/paused/a.txt"), "oldest");
+  });
+
+  await step("Restore removes a delete marker that is still there", async () => {
+    await server.must("DELETE", "/paused/a.txt");
+    await user.open("objects/paused/?key=a.txt", "Versions");
+    await press("Restore");
+    await sees("Object restored");
+    assertEquals(await user.read("/paused/a.txt"), "oldest");
+  });
+}
+
 export async function testStalePages(step, user): Promise<void> {
   const { server, iam, page, press, fill, sees, seesDialogs, has } = user;
   await server.must("PUT", "/stale", "", { "x-amz-bucket-object-lock-enabled": "true" });
@@ -89,11 +138,11 @@ export async function testStalePages(step, user): Promise<void> {
   await step(
     "a toggle keeps its direction after another client has made the same change",
     async () => {
-      const submit = () => user.click("dialog [type=submit]");
-      const submitTwice = async () => {
-        await submit();
+      // A pointer could miss the button, which moves while the dialog loads the new state.
+      const submitTwice = async (action) => {
+        await press(action);
         await sees(STALE);
-        await submit();
+        await press(action);
         await seesDialogs(0);
       };
       await server.must("PUT", "/toggled");
@@ -103,7 +152,7 @@ export async function testStalePages(step, user): Promise<void> {
       await sees("Enable versioning?");
       const enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
       await server.must("PUT", "/toggled?versioning", enabled);
-      await submitTwice();
+      await submitTwice("Enable versioning");
       await has("/toggled?versioning", "Enabled");
 
       const Resource = "arn:aws:s3:::toggled/pub/*";
@@ -114,7 +163,7 @@ export async function testStalePages(step, user): Promise<void> {
       await sees("Anyone can read toggled/pub/");
       await sees("Remove public access");
       await server.must("DELETE", "/toggled?policy");
-      await submitTwice();
+      await submitTwice("Remove public access");
       assertEquals(await user.anonymous("GET", "/toggled/pub/a"), 403);
     },
   );
@@ -196,15 +245,7 @@ export async function testStalePages(step, user): Promise<void> {
   });
 
   await step("a stale dialog does not delete the content that has replaced a version", async () => {
-    const setVersioning = (status) =>
-      server.must(
-        "PUT",
-        "/pasts?versioning",
-        `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
-      );
-    await setVersioning("Enabled");
-    await server.must("PUT", "/pasts/a.txt", "oldest");
-    await setVersioning("Suspended");
+    await suspendAfter(server, "pasts", "a.txt");
     await server.must("PUT", "/pasts/a.txt", "shown");
     await user.open("objects/pasts/?key=a.txt", "Versions");
     await press("Permanently delete this version");

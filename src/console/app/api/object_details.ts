@@ -52,6 +52,16 @@ export async function readHeaders(bucket: string, { key, versionId }: VersionId)
   return (await client.send({ method: "HEAD", path, query })).headers;
 }
 
+/**
+ * Returns whether the version "null" of a key may have content. While versioning is suspended or
+ * excludes the key, every write and deletion replaces that version.
+ */
+export function mayHaveNullContent(bucket: string, key: string): Promise<boolean> {
+  // The status is 405 for a delete marker.
+  return readHeaders(bucket, { key, versionId: "null" })
+    .then(() => true, (error) => !hasCode(error, "404", "405"));
+}
+
 /** Returns the dates in the result of `readHeaders`. */
 export function datesOf(headers: Headers): Pick<ObjectDetails, "modified" | "fileDate"> {
   const seconds = headers.get("x-zs3-file-time");

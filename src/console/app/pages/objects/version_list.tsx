@@ -4,12 +4,15 @@ import { useState } from "preact/hooks";
 import { restoreVersion } from "../../api/copy.ts";
 import { startDownload } from "../../api/downloads.ts";
 import { type History, timeOf, writtenOf } from "../../api/history.ts";
+import { readConsequences } from "../../api/in_force.ts";
+import { mayHaveNullContent } from "../../api/object_details.ts";
 import { deleteAll, folderOf, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
-import { Closer, DialogButton } from "../../parts/dialog.tsx";
+import { Closer, Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { formatBytes, formatMinute, formatMoment } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { linkTo } from "../../parts/route.ts";
+import { useQuestion } from "../../parts/use_question.ts";
 import { DeleteVersionDialog } from "./delete_version_dialog.tsx";
 import { RestoreDialog } from "./history_dialogs.tsx";
 import type { ObjectProps } from "./selection.ts";
@@ -23,16 +26,44 @@ interface VersionListProps extends ObjectProps {
 export function VersionList(props: VersionListProps) {
   const { bucket, objectKey: key, may, history, shown, onChange } = props;
   const [restoring, setRestoring] = useState<Version>();
+  const [question, ask] = useQuestion<boolean>();
   if (history.every(({ isLatest, isDeleted }) => isLatest && !isDeleted)) return null;
   const folder = { bucket, prefix: folderOf(key) };
   const isVersioned = history.some(({ versionId = "null" }) => versionId !== "null");
+  const confirmOverwrite = async (): Promise<boolean> => {
+    const versions = await readConsequences({ action: "delete", bucket, keys: [key] })
+      .catch(() => undefined);
+    if (versions?.isVersioned || !await mayHaveNullContent(bucket, key)) return true;
+    return await ask((answer) => (
+      <Dialog
+        title="Overwrite the unversioned content?"
+        action="Overwrite"
+        isDanger
+        onClose={() => answer(false)}
+        onSubmit={() => answer(true)}
+      >
+        <p class="warning">
+          The restore {versions ? "overwrites" : "may overwrite"}{" "}
+          the content that was written without versioning, and keeps no version of it.
+        </p>
+      </Dialog>
+    ));
+  };
   const restore = async (version: Version) => {
     if (version.stateId !== undefined) return setRestoring(version);
-    // Removing the delete marker makes the previous version current again.
-    const isUndo = version.isDeleted;
-    if (isUndo) await deleteAll(bucket, [version]);
-    else await restoreVersion(bucket, version);
-    notify(isUndo ? "Object restored" : "Version restored");
+    const { isDeleted, versionId = "null" } = version;
+    if (!isDeleted) {
+      if (versionId !== "null" && !await confirmOverwrite()) return;
+      await restoreVersion(bucket, version);
+      notify("Version restored");
+    } else if (versionId === "null" && await mayHaveNullContent(bucket, key)) {
+      // The ID of the delete marker now names the content that has replaced it.
+      notify("The object was written again in the meantime, so nothing was restored.", true);
+    } else {
+      // Removing the delete marker makes the previous version current again.
+      await deleteAll(bucket, [version]);
+      notify("Object restored");
+    }
     onChange();
   };
   const mayRestore = ({ isDeleted, stateId }: Version) =>
@@ -80,6 +111,7 @@ export function VersionList(props: VersionListProps) {
           </li>
         ))}
       </ul>
+      {question}
       {restoring && (
         <Closer.Provider value={() => setRestoring(undefined)}>
           <RestoreDialog selection={{ ...folder, entries: [restoring] }} onChange={onChange} />
