@@ -11,9 +11,9 @@ import { openAdministrator } from "../../console/editing/administrator.ts";
 import { testConsequences } from "../../console/editing/consequences.ts";
 import { testExclusions, testInForce } from "../../console/editing/in_force.ts";
 import { testRichSettings } from "../../console/editing/rich_settings.ts";
-import { testStalePages } from "../../console/editing/stale_pages.ts";
+import { testStalePages, testSuspendedRestores } from "../../console/editing/stale_pages.ts";
 import { BROWSERS, ENVIRONMENT } from "../../support/clients/console_browsers.ts";
-import { DESKTOP } from "../../support/clients/console_visit.ts";
+import { DESKTOP, stepsOf } from "../../support/clients/console_visit.ts";
 import { Program } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
@@ -29,8 +29,9 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     });
     await using browser = await puppeteer.launch({ ...options, defaultViewport: DESKTOP });
     const user = await openAdministrator(browser, program, name);
-    const step = (title, run) => t.step(title, run);
+    const step = stepsOf(t);
     await testExclusions(step, user);
+    await testSuspendedRestores(step, user);
     await user.server.replication({}, "add", "--all", `--to=${mirror}`, "--keep=30d");
     await testInForce(step, user);
     await testConsequences(step, user, { folder, mirror });

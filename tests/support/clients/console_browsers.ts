@@ -47,7 +47,8 @@ export async function visit(browser, program: Program, label: string) {
   const click = (selector) => page.locator(selector).click();
   const text = () => page.$eval("body", (it) => it.innerText);
   const sees = (wanted) =>
-    page.waitForFunction((it) => document.body.innerText.includes(it), { polling: 20 }, wanted)
+    // A page that is reloading has no body yet.
+    page.waitForFunction((it) => document.body?.innerText.includes(it), { polling: 20 }, wanted)
       .catch(async () => assertStringIncludes(await text(), wanted));
   return {
     page,
