@@ -18,6 +18,8 @@ export function singleServers(options: MinioOptions = {}): Suite["deployment"] {
     }));
     if (names === "zs3") return servers;
     const { path } = await requireProgram("minio");
-    return [...servers, { name: "minio", start: (dir) => startMinio(path, dir, options) }];
+    // A scan of the earlier rows' objects can take ten times the CPU time of a row.
+    const start = (dir: string) => startMinio(path, dir, { ...options, scansRarely: true });
+    return [...servers, { name: "minio", start }];
   };
 }

@@ -22,6 +22,8 @@ export interface MinioOptions {
   readonly hasMasterKey?: boolean;
   /** Whether MinIO serves HTTPS, without which it refuses SSE-C. */
   readonly isTls?: boolean;
+  /** Whether the scanner runs every 30 minutes instead of every minute. */
+  readonly scansRarely?: boolean;
 }
 
 interface PeerKind {
@@ -68,7 +70,7 @@ export async function findPeers(wanted: "auto" | readonly string[]): Promise<Pee
 export async function startMinio(
   program: string,
   dir: string,
-  { hasMasterKey = false, isTls = false }: MinioOptions = {},
+  { hasMasterKey = false, isTls = false, scansRarely = false }: MinioOptions = {},
 ): Promise<Subject> {
   const port = findFreePorts(1);
   const certificate = isTls ? makeCertificate() : undefined;
@@ -84,6 +86,7 @@ export async function startMinio(
     MINIO_ROOT_PASSWORD: CREDENTIALS.secretKey,
     MINIO_UPDATE: "off",
     MINIO_BROWSER: "off",
+    ...scansRarely && { MINIO_SCANNER_SPEED: "slowest" },
     ...hasMasterKey && { MINIO_KMS_SECRET_KEY: `bench:${randomBytes(32).toString("base64")}` },
   };
   const child = await listen(port, { words, environment, dir });
