@@ -67,9 +67,14 @@ export class DropCount {
 
   /**
    * Counts the objects, and then runs `remove`, so that no crash can hide a loss. The count is
-   * taken back unless `remove` resolves to true. Calls must not overlap with each other or `save`.
+   * taken back if `remove` resolves to false, or if it fails and `areKept` confirms that it had no
+   * effect. Calls must not overlap with each other or `save`.
    */
-  async add(objects: readonly ObjectInfo[], remove: () => Promise<boolean>): Promise<boolean> {
+  async add(
+    objects: readonly ObjectInfo[],
+    remove: () => Promise<boolean>,
+    areKept: () => Promise<boolean>,
+  ): Promise<boolean> {
     const { timers } = this.#options;
     const before = this.#drops;
     const series = this.isRecent ? before.latest : undefined;
@@ -90,6 +95,10 @@ export class DropCount {
     let isRemoved = false;
     try {
       return isRemoved = await remove();
+    } catch (error) {
+      // A deletion can fail after its commit, and the journal then completes it later.
+      isRemoved = !await areKept().catch(() => false);
+      throw error;
     } finally {
       if (isRemoved) this.#endMs = timers.elapsed() + SERIES_GAP_MS;
       else this.#drops = before;

@@ -111,8 +111,10 @@ export class Recorder {
 
   async #drop(unsent: Removable): Promise<boolean> {
     if (isInFlight(unsent)) return false;
-    const remove = () => this.#remove(() => this.#options.eviction.remove(unsent, DROP_CAUSE));
-    const isDropped = await this.count.add(objectsOf(unsent), remove);
+    const { eviction } = this.#options;
+    const remove = () => this.#remove(() => eviction.remove(unsent, DROP_CAUSE));
+    const areKept = async () => (await eviction.confirm([unsent.use])).length > 0;
+    const isDropped = await this.count.add(objectsOf(unsent), remove, areKept);
     if (isDropped) await unsent.check?.forget(unsent.use.key);
     return isDropped;
   }

@@ -9,6 +9,7 @@ import { TempDir } from "../../support/temp_dir.ts";
 
 const START_MS = Date.parse("2026-05-01T12:00:00Z");
 const removed = () => Promise.resolve(true);
+const fail = () => Promise.reject(new Error("the disk has failed"));
 
 function createWorld(folder: string) {
   const time = { elapsedMs: 0, offsetMs: START_MS };
@@ -27,8 +28,17 @@ Deno.test("a drop is stored before its deletion, and taken back if that fails", 
     return removed();
   });
   await count.add(file(), () => Promise.resolve(false));
-  await assertRejects(() => count.add(file(), () => Promise.reject(new Error("no space"))));
+  await assertRejects(() => count.add(file(), fail, () => Promise.resolve(true)));
   assertEquals([count.drops.objects, open().drops.objects, open().drops.bytes], [1, 1, 10]);
+});
+
+Deno.test("a failed deletion stays counted unless its object is known to remain", async () => {
+  await using temp = await TempDir.make();
+  const { open, file } = createWorld(temp.path);
+  const count = open();
+  await assertRejects(() => count.add(file(), fail, () => Promise.resolve(false)));
+  await assertRejects(() => count.add(file(), fail, fail));
+  assertEquals([count.isRecent, open().drops.objects], [true, 2]);
 });
 
 Deno.test("a series of drops is announced, and ends with its total after a quiet day", async () => {
