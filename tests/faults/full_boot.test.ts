@@ -4,6 +4,7 @@
 
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { existsSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { holdBallast } from "../../src/base/disk/ballast.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { GroupCommit } from "../../src/base/disk/group_commit.ts";
@@ -51,6 +52,13 @@ function fillDisk(path) {
   return { fill, file };
 }
 
+/** Waits until the database's file has room for all pages of its log. */
+async function untilGrown(path) {
+  using database = new DatabaseSync(path, { readOnly: true });
+  const countPages = () => database.prepare("PRAGMA page_count").get().page_count;
+  await until(() => Deno.statSync(path).size >= countPages() * 4096, "the catalog's growth");
+}
+
 async function bootOnFullDisk({ kind, signal, isUpgrade }) {
   expectFaults(FULL);
   // The server cannot use the reserved blocks of ext4, so deleting objects gives it no space.
@@ -69,19 +77,19 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
       launcher: UNPRIVILEGED,
       environment: { ZS3_DISK_ALERT: "90", ZS3_USERS: JSON.stringify(USERS) },
     });
-  // A killed server may leave pages in its log for which the catalog must grow. Only a ballast
-  // whose space the server may use allows that, so the other cases kill a server of steady size.
-  const canGrow = kind === "tmpfs" && !isUpgrade;
   {
     await using program = await start(isUpgrade ? release : undefined);
     using client = new ObjectClient(program);
     for (const key of LARGE) assertEquals(await client.put("rec", key, bodyOf(key)), "ok");
     for (const key of SMALL) assertEquals(await client.put("files", key, bodyOf(key)), "ok");
     if (!isUpgrade) await until(() => existsSync(`${dataDir}/.index/sums.db`), "the sums");
-    await program.stop(canGrow ? signal : "SIGTERM");
+    if (!isUpgrade && signal === "SIGKILL") await untilGrown(`${dataDir}/.index/catalog.db`);
+    await program.stop(isUpgrade ? "SIGTERM" : signal);
   }
-  if (!canGrow && signal === "SIGKILL") {
-    await using program = await start(isUpgrade ? release : undefined);
+  // The last release may leave pages in its log for which the catalog must grow. This kills it at a
+  // steady size.
+  if (isUpgrade && signal === "SIGKILL") {
+    await using program = await start(release);
     using client = new ObjectClient(program);
     for (const key of SMALL.slice(-20)) {
       assertEquals(await client.put("files", key, bodyOf(key)), "ok");
@@ -136,7 +144,9 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
   await until(async () => await client.put("files", "13:00.mp4", "again") === "ok", "a write");
   await until(() => existsSync(`${dataDir}/files/13:00.mp4`), "a file under the key's own name");
   await assertStatusAgrees(program, "none");
-  await until(() => existsSync(`${dataDir}/.index/catalog.db-shm`), "a shared catalog");
+  // A failed attempt to share the catalog leaves a shorter file.
+  const isShared = () => diskFiles.stat(`${dataDir}/.index/catalog.db-shm`)?.size >= 32 * 1024;
+  await until(isShared, "a shared catalog");
   await using temp = await TempDir.make();
   const backup = await runProgram(["backup", `--data-dir=${dataDir}`, `--to=${temp.path}/backup`]);
   assertEquals(backup.code, 0, backup.stderr);
@@ -150,9 +160,8 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
 for (const kind of ["ext4", "tmpfs"]) {
   for (const signal of ["SIGTERM", "SIGKILL"]) {
     for (const isUpgrade of [false, true]) {
-      // CI runs two cases that have each condition once.
-      const isSampled = (kind === "ext4") === (signal === "SIGTERM") &&
-        (kind === "tmpfs") === isUpgrade;
+      // CI runs three cases, which have each condition at least once.
+      const isSampled = kind === "ext4" ? !isUpgrade : isUpgrade && signal === "SIGKILL";
       if (!IS_EXHAUSTIVE && !isSampled) continue;
       const earlier = isUpgrade ? "the last release" : "this release";
       Deno.test(

@@ -33,6 +33,7 @@ import { DiskStalled } from "./disk_channel.ts";
 
 const COMMIT_GATHER_MS_MAX = 10; // the longest delay for collecting a group commit
 const REOPEN_INTERVAL_MS = 1_000; // between the looks for room, while the connection is exclusive
+const GROWTH_DELAY_MS = 2_000; // from a commit until the database file is extended for its pages
 
 export type Durability = "strict" | "relaxed";
 
@@ -73,6 +74,8 @@ interface Connection {
 
 const PAGE_BYTES = 4096;
 const LOG_PAGES_MAX = 4000;
+const DATABASE_BYTES =
+  "SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size";
 
 const BATCH_BOUNDS = [1, 2, 4, 8, 16, 32, 64, 128, 256];
 const TIME_BOUNDS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1];
@@ -96,6 +99,7 @@ export class GroupCommit {
   #connection: Connection;
   readonly #isOpenedFileThere: () => boolean;
   #reopenTimer: ReturnType<typeof setInterval> | undefined;
+  #growthTimer: ReturnType<typeof setTimeout> | undefined;
   /** Whether the log has been recreated since its directory was last synced. */
   #hasNewLog = false;
   /** The number of calls of `#makeRoom` since the last commit. */
@@ -237,6 +241,7 @@ export class GroupCommit {
   async close(): Promise<void> {
     clearInterval(this.#reopenTimer);
     await this.idle();
+    clearTimeout(this.#growthTimer);
     this.#disconnect();
   }
 
@@ -279,6 +284,25 @@ export class GroupCommit {
       this.#database.exec("PRAGMA wal_checkpoint(PASSIVE)");
     });
     return true;
+  }
+
+  /**
+   * Runs an early checkpoint if the log has pages beyond the end of the database file. Once the disk
+   * is full, such pages would make every checkpoint fail, and the log could never be reused.
+   */
+  #growSoon(): void {
+    const { path, onReconnect } = this.#options;
+    if (onReconnect === undefined || this.#growthTimer !== undefined) return;
+    this.#growthTimer = setTimeout(() => {
+      this.#growthTimer = undefined;
+      if (this.#fault !== undefined) return;
+      if (this.#committing !== undefined) return this.#growSoon();
+      // A failure loses nothing, because the pages stay in the log.
+      unlessThrown(Error, () => {
+        const { bytes = 0 } = this.statements.get<{ bytes: number }>(DATABASE_BYTES) ?? {};
+        if (bytes > Deno.statSync(path).size) this.#database.exec("PRAGMA wal_checkpoint(PASSIVE)");
+      });
+    }, GROWTH_DELAY_MS);
   }
 
   #begin(): void {
@@ -363,6 +387,7 @@ export class GroupCommit {
         if (isChanged) {
           this.#writeError = undefined;
           this.#roomAttempts = 0;
+          this.#growSoon();
           await this.#syncLog();
           const endMs = performance.now();
           const tookMs = endMs - startedMs;
