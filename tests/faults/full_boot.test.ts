@@ -122,6 +122,10 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
   {
     await using program = await start();
     await serve(program, 50);
+    if (signal === "SIGTERM") {
+      const { stderr } = await runProgram(["check", `--data-dir=${dataDir}`]);
+      assertStringIncludes(stderr, "database is locked, and its disk is full");
+    }
     const { code, stderr } = await program.stop(signal);
     if (signal === "SIGTERM") assertEquals(code, 0, stderr);
   }

@@ -4,6 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { backup, DatabaseSync } from "node:sqlite";
 import { MiB } from "../limits.ts";
 import { scaleToBudget } from "../memory.ts";
+import { isExhausted } from "./ballast.ts";
 
 /** The page cache of each SQLite connection. The kernel caches the file too. */
 export const PAGE_CACHE_BYTES_MAX = 4 * MiB;
@@ -45,6 +46,8 @@ export function resolveDatabasePath(path: string): string {
  * How long a reader waits for another process that is opening, closing or recovering the database.
  */
 const BUSY_MS_MAX = 10_000;
+/** The wait on a full disk, where a server may keep the database locked until there is room. */
+const FULL_BUSY_MS_MAX = 1_000;
 
 /** Returns the statement that sizes a connection's page cache. A negative size is in KiB. */
 export function pageCachePragma(): string {
@@ -64,7 +67,8 @@ export function openDatabaseToRead(
 ): Database {
   const database = openDatabase(path, true);
   try {
-    database.exec(`PRAGMA busy_timeout = ${BUSY_MS_MAX}; ${pageCachePragma()}`);
+    const busyMs = isExhausted(dirname(path)) ? FULL_BUSY_MS_MAX : BUSY_MS_MAX;
+    database.exec(`PRAGMA busy_timeout = ${busyMs}; ${pageCachePragma()}`);
     const found = versionOf(database);
     if (found === version) return database;
     if (migrations !== undefined && found > 0 && found < version) {

@@ -1,7 +1,9 @@
 /** Turns SQLite errors into messages that help the operator repair the database. */
 
 import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import { unlessThrown } from "../errors.ts";
+import { isExhausted } from "./ballast.ts";
 import { diskFiles } from "./files.ts";
 
 export interface DatabaseFile {
@@ -28,7 +30,10 @@ export function explainDatabaseFailure(error: unknown, file: DatabaseFile): unkn
   if (!isSqliteError(error)) return error;
   const cause = { cause: error };
   if (!isDamage(error)) {
-    return new Error(`${file.title} ${file.path} can't be used: ${error.message}`, cause);
+    const reason = isExhausted(dirname(file.path))
+      ? `${error.message}, and its disk is full. Free some space`
+      : error.message;
+    return new Error(`${file.title} ${file.path} can't be used: ${reason}`, cause);
   }
   return new Error(
     `${file.title} ${file.path} is damaged (${error.message}): ${file.remedy}`,
