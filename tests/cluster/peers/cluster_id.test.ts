@@ -508,6 +508,22 @@ for (const [version, mayJoin] of [["1.0.0-rc.2+dev", false], ["1.0.0-rc.3", true
     assertEquals(bench.node(2).isReady, mayJoin);
     assertEquals(refusals.some((text) => text.includes("9002 runs a release before")), !mayJoin);
   });
+
+  Deno.test(`a new node of ${version} is asked for its version before it is admitted`, async () => {
+    await using bench = await NodeBench.open(3);
+    await fill(bench, 0);
+    bench.gate = (from, to, { kind, data }) => {
+      if (from === 3 && kind === "cluster.view") delete data.version;
+      if (to === 3 && kind === "cluster.view" && !mayJoin) throw new PeerError("timeout", "lost");
+      if (to !== 3 || kind !== "node.report") return;
+      if (from === 0 || mayJoin) return { data: { version } };
+      throw new PeerError("unreachable", "the node has exited");
+    };
+    await bench.start(3, bootstrapOf(0, 1, 2));
+    await bench.sleep(10_000);
+    assertEquals(countMembers(bench).slice(0, 3), Array(3).fill(mayJoin ? 4 : 3));
+    assertEquals(bench.node(3).isReady, mayJoin);
+  });
 }
 
 Deno.test("a new node waits for a call only if others can know its address", async () => {
