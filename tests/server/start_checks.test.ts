@@ -3,6 +3,8 @@
 /** Tests the checks of a node's start within one process. `e2e` has them with real releases. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import { setTimeout as delay } from "node:timers/promises";
+import { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
 import { RECORDS_MIGRATIONS } from "../../src/cluster/peers/records/records_schema.ts";
 import { PROTOCOLS } from "../../src/cluster/transport/hello.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
@@ -58,6 +60,23 @@ Deno.test("a peer does not migrate its data beside an older member", async () =>
   }
   // A program without the added migration would refuse a migrated directory.
   await reopen();
+});
+
+Deno.test("a peer that is closed during its start finishes reading its directory", async () => {
+  await using temp = await TempDir.make();
+  const config = configOf(temp.path, ["--discovery=off", `--port=${findFreePorts(1)}`]);
+  await (await startServer(config)).close();
+  const { start } = ClusterNode.prototype;
+  const steps: string[] = [];
+  ClusterNode.prototype.start = async function () {
+    await delay(200);
+    await start.call(this).finally(() => steps.push("started"));
+  };
+  using stack = new DisposableStack();
+  stack.defer(() => void (ClusterNode.prototype.start = start));
+  const server = await openServer(config);
+  await server.close();
+  assertEquals(steps, ["started"]);
 });
 
 Deno.test("a PostgreSQL node waits beside one with another secret", { ignore: !url }, async () => {

@@ -265,7 +265,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     async start(portNumber) {
       port.self.port = portNumber;
       self.address = ownAddress(config, cluster, portNumber);
-      await node.start();
+      const starting = node.start();
+      // A server can be closed during its start, which reads and writes the data directory.
+      resources.defer(() => starting.catch(() => {}));
+      await starting;
       isStarted = true;
       if (cluster.discovery === "lan") resources.use(createBeacon(config, port, node, log)).start();
       await Promise.race([node.ready, refused.promise]);
