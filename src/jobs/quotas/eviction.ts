@@ -22,6 +22,8 @@ import type { UseTable } from "./use_table.ts";
 
 /** The keys per batch, unless keys are being skipped. Writers to a full cache wait for a batch. */
 const EVICTION_BATCH = 128;
+/** The entries that one selection reads. After a step back of the clock, it may skip them all. */
+const SELECTION_READS_MAX = 2_048;
 const LOOKUP_GROUP = 32; // the keys that are looked up concurrently
 /** The range of keys that are deleted concurrently. They delay the writes in their commit. */
 const DELETIONS_MIN = 4;
@@ -137,7 +139,7 @@ export class Eviction {
     const selected: Use[] = [];
     // An entry that is dated in the future must not hold up the expiry of those behind it.
     const datedMsMax = expiresBeforeMs === Infinity ? Infinity : this.#options.clock.now();
-    const oldest = this.#options.table.oldest(this.skipped?.last);
+    const oldest = this.#options.table.oldest(this.skipped?.last).take(SELECTION_READS_MAX);
     for (const use of oldest.filter(({ usedMs }) => usedMs <= datedMsMax).take(limit)) {
       if (ageFrom(use.usedMs) >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
       selected.push(use);

@@ -1,12 +1,14 @@
 /** Eviction follows the sequence of uses, whatever the clock says. */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { DatabaseSync } from "node:sqlite";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { NO_META } from "../../../src/copies/import/remote_source.ts";
+import { Eviction } from "../../../src/jobs/quotas/eviction.ts";
 import { Quotas } from "../../../src/jobs/quotas/quotas.ts";
+import { UseTable } from "../../../src/jobs/quotas/use_table.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
 import { runJob } from "../../support/stores/run_job.ts";
@@ -62,6 +64,18 @@ Deno.test("an entry from the future does not keep later entries from expiring", 
   await boot(dir.path, 400 * DAY_MS, (put) => put("a"));
   await boot(dir.path, 0, (put) => put("b"));
   assertEquals(await boot(dir.path, 2 * DAY_MS, () => {}, { unusedMs: DAY_MS }), "a");
+});
+
+Deno.test("expiry under a late clock does not read the whole table in one turn", async () => {
+  await using dir = await TempDir.make();
+  using table = new UseTable({ path: `${dir.path}/uses.db`, onFault() {} });
+  for (let key = 0; key < 5000; key++) table.touch(`${key}`, 1, Date.now());
+  let reads = 0;
+  const oldest = table.oldest.bind(table);
+  table.oldest = (after) => oldest(after).filter(() => ++reads);
+  const eviction = new Eviction({ table, clock: { now: () => DAY_MS }, timers: systemTimers });
+  await eviction.runBatch({ findBytes: () => Infinity, expiresBeforeMs: 0 });
+  assert(reads > 0 && reads < 2500, `${reads}`);
 });
 
 Deno.test("the table of release 1.0.0-rc.3 keeps its order", async () => {
