@@ -459,9 +459,9 @@ export const PROBLEM_TOPICS = {
     },
     "clock-behind": {
       title: "The server's clock went back",
-      safety: "No data is lost. Buckets and copies grow, because nothing expires by age",
+      safety: "No data is lost. Objects may expire late, and nothing expires from the copies' past",
       page: "clocks",
-      meaning: "The clock went back, so nothing expires by age.",
+      meaning: "The clock went back, which delays expiry.",
       remedy: "Set the clock. If it is right, run `zs3 replication accept`.",
     },
     "target-clock": {
@@ -472,10 +472,10 @@ export const PROBLEM_TOPICS = {
       remedy: "Set the clock that is wrong.",
     },
     "misdated-locks": {
-      title: "Retentions were set under a wrong clock",
+      title: "Retentions may have been set under a wrong clock",
       safety: "zs3 has not changed them, so they may end earlier or later than intended",
       page: "clocks",
-      meaning: "Versions got their retention under a wrong clock.",
+      meaning: "Locked versions have dates at which the clock was in doubt.",
       remedy: "Extend the retentions, and run `zs3 replication accept`.",
     },
     "records-lost": {

@@ -122,6 +122,62 @@ for (const when of ["while it runs", "at a restart"]) {
   });
 }
 
+Deno.test("an offline box whose clock a power failure has set back keeps expiring", async () => {
+  await using box = await openBox();
+  await box.record("a");
+  await box.pass(20);
+  await box.restart(-HOUR_MS);
+  await box.record("b");
+  await box.pass(12);
+  await box.assertLeft("b");
+  await box.restart(-2 * HOUR_MS);
+  await box.pass(17);
+  await box.assertLeft("b");
+  await box.pass(3);
+  await box.assertLeft("");
+  assertEquals(box.kinds(), ["clock-behind"]);
+});
+
+Deno.test("a clock that stays behind does not age anything by its steps forward", async () => {
+  await using box = await openBox();
+  await box.restart(-4000 * DAY_MS);
+  await box.record("a");
+  for (const days of [-3000, -2000, -1000]) {
+    await box.pass(9);
+    await box.restart(days * DAY_MS);
+    await box.assertLeft("a");
+  }
+  await box.pass(5);
+  await box.assertLeft("");
+});
+
+for (const [backDays, what] of [[400, "whole"], [2, "end"]]) {
+  Deno.test(`a step back over the ${what} of a jump neither stops nor hastens expiry`, async () => {
+    await using box = await openBox();
+    await box.record("a");
+    box.clock.wrongMs = 400 * DAY_MS;
+    await box.runJobs();
+    box.clock.wrongMs -= backDays * DAY_MS;
+    await box.runJobs();
+    await box.pass(29);
+    await box.assertLeft("a");
+    await box.pass(3);
+    await box.assertLeft("");
+  });
+}
+
+Deno.test("a virtual machine that is paused every weekend has its locks named once", async () => {
+  await using box = await openBox();
+  for (const kinds of [["misdated-locks"], [], []]) {
+    await box.put("locked", "a");
+    await box.pass(5);
+    box.clock.wrongMs += 2 * DAY_MS;
+    await box.runJobs();
+    assertEquals(box.kinds(), kinds);
+    await box.accept();
+  }
+});
+
 Deno.test("a crash does not lose the record of a late boot", async () => {
   await using box = await openBox();
   await box.restart(-400 * DAY_MS);
@@ -203,7 +259,7 @@ Deno.test("a small step back needs no answer, and holds nothing", async () => {
   await box.assertLeft("");
 });
 
-Deno.test("after a clock that was ahead, expiry resumes when the owner accepts", async () => {
+Deno.test("after a clock that was ahead, expiry continues before the owner accepts", async () => {
   await using box = await openBox();
   await box.restart(400 * DAY_MS, 0);
   box.clock.advance(HOUR_MS);
@@ -211,10 +267,11 @@ Deno.test("after a clock that was ahead, expiry resumes when the owner accepts",
   await box.restart(0);
   await box.record("a");
   await box.pass(32);
-  await box.assertLeft("a");
+  await box.assertLeft("");
+  await box.record("b");
   assertMatch((await box.accept()).join(), /^the clock went back by (399|400) days/);
   await box.restart(0);
-  await box.assertLeft("");
+  await box.assertLeft("b");
   assertMatch(box.problems()[0].message, /1 version in locked .* "ahead"/);
 });
 

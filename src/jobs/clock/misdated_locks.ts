@@ -24,9 +24,9 @@ export async function findMisdatedLocks(
   { listBuckets, signal }: Pick<Pass, "listBuckets" | "signal">,
 ): Promise<MisdatedLocks[] | undefined> {
   const found = new Map<string, MisdatedLocks>();
-  for (const info of await listBuckets()) {
-    if (findDefaultRetention(info) === undefined) continue;
-    if (info.isMissing) return undefined;
+  const buckets = (await listBuckets()).filter((it) => findDefaultRetention(it) !== undefined);
+  if (buckets.some(({ isMissing }) => isMissing)) return undefined;
+  for (const info of buckets) {
     for await (const versions of allVersions(store, info.name, { skipsHashing: true })) {
       if (signal.aborted) return undefined;
       for (const version of versions) {
@@ -47,8 +47,9 @@ export function describeLocks({ bucket, versions, key, untilMs }: MisdatedLocks)
   return {
     kind: "misdated-locks",
     subject: bucket,
-    message: `the retention of ${count(versions, "version")} in ${bucket} was set under a wrong ` +
-      `clock, such as that of ${JSON.stringify(key)}, until ${new Date(untilMs).toISOString()}`,
+    message: `the retention of ${count(versions, "version")} in ${bucket} may have been set ` +
+      `under a wrong clock, such as that of ${JSON.stringify(key)}, until ` +
+      new Date(untilMs).toISOString(),
     actions: advise(
       "Extend the retentions that end too early, with PutObjectRetention",
       ["Then run", "zs3 replication accept"],

@@ -12,10 +12,11 @@ import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { DAY_MS, formatDuration } from "../../base/quantities.ts";
-import { type Ages, heldAges } from "./ages.ts";
+import type { Ages } from "./ages.ts";
 import {
   acceptClock,
   type ClockSequence,
+  endSpans,
   findUnansweredMs,
   observeClock,
   type Span,
@@ -60,6 +61,8 @@ export class ServerClock implements AsyncDisposable {
   #uptimeMs: number;
   /** The first reading since the server started, or since the clock was last corrected. */
   #steadyMs: number;
+  /** Whether the clock has jumped forward since the server started. */
+  #hasJumped = false;
   /** The elapsed time of the last save. */
   #savedMs = 0;
   /** Whether the file lacks more than the latest reading. */
@@ -92,8 +95,13 @@ export class ServerClock implements AsyncDisposable {
     // The time is read first, so that the record knows of any jump that it includes.
     const nowMs = this.#options.timers.now();
     const { sequence, dates } = this.#observe();
-    if (findUnansweredMs(sequence) !== undefined) return heldAges(nowMs);
-    return { nowMs, isHeld: false, ageFrom: (ms) => ageFrom(dates, ms) };
+    const behindMs = findUnansweredMs(sequence) ?? 0;
+    // A step back undoes the part of a jump that lies beyond it.
+    const jumps = behindMs > 0
+      ? endSpans(dates.jumps, sequence.behind?.steadyMs ?? nowMs)
+      : dates.jumps;
+    const corrected = { ...dates, jumps };
+    return { nowMs, isHeld: false, ageFrom: (ms) => ageFrom(corrected, ms, behindMs) };
   }
 
   /** Continues the sequence that the copies have stored, unless that would hide a step back. */
@@ -140,7 +148,7 @@ export class ServerClock implements AsyncDisposable {
     return [...problems, {
       kind: "clock-behind",
       subject: "",
-      message: `the clock went back by ${formatDuration(behindMs)}, so nothing expires by age`,
+      message: `the clock went back by ${formatDuration(behindMs)}, which delays expiry`,
       actions: advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
     }];
   }
@@ -175,8 +183,9 @@ export class ServerClock implements AsyncDisposable {
     this.#record = { ...this.#record, sequence };
     const { dates } = this.#record;
     const unset = listUnset(dates);
-    if (findUnansweredMs(sequence) !== undefined) {
-      const later = addLate(dates, { fromMs: readMs - ranMs, untilMs: readMs });
+    const behindMs = findUnansweredMs(sequence);
+    if (behindMs !== undefined) {
+      const later = addLate(dates, { fromMs: readMs - ranMs, untilMs: readMs }, behindMs);
       this.#isChanged ||= listUnset(later).length !== unset.length;
       this.#record = { ...this.#record, dates: later };
     } else if (unset.length > 0) {
@@ -195,8 +204,9 @@ export class ServerClock implements AsyncDisposable {
   #noteJump(expectedMs: number, readMs: number): void {
     if (readMs - expectedMs <= DAY_MS) return;
     this.#change({ dates: addJump(this.#record.dates, { fromMs: expectedMs, untilMs: readMs }) });
-    this.#suspect([{ fromMs: this.#steadyMs, untilMs: expectedMs }]);
-    this.#steadyMs = readMs;
+    // The first jump has set the clock, so a later one follows a pause of a virtual machine.
+    if (!this.#hasJumped) this.#suspect([{ fromMs: this.#steadyMs, untilMs: expectedMs }]);
+    this.#hasJumped = true;
   }
 
   #suspect(spans: readonly Span[]): void {

@@ -13,6 +13,8 @@ export interface WrongDates {
 interface LateSpan extends Span {
   /** The time at which the clock was set. It is absent while the clock is still behind. */
   readonly setMs?: number | undefined;
+  /** The most by which these readings trailed the sequence. It is absent once the clock is set. */
+  readonly byMs?: number | undefined;
 }
 
 /** The margin of a span, for the writes between the last stored reading and a crash. */
@@ -25,10 +27,13 @@ function isWithin({ fromMs, untilMs }: Span, ms: number): boolean {
 
 /**
  * Returns the time from which something that is dated `ms` ages. A date does not show which boot
- * has given it, so an object that really is from a late span is also kept longer.
+ * has given it, so an object that really is from a late span is also kept longer. `behindMs` is
+ * the amount by which the clock trails the sequence now.
  */
-export function ageFrom({ jumps, late }: WrongDates, ms: number): number {
-  const startMs = Math.max(ms, late.findLast((span) => isWithin(span, ms))?.setMs ?? ms);
+export function ageFrom({ jumps, late }: WrongDates, ms: number, behindMs: number): number {
+  const { setMs, byMs = 0 } = late.findLast((span) => isWithin(span, ms)) ?? {};
+  // Until the clock is set, the running time counts, and the clock's steps forward do not.
+  const startMs = Math.max(ms, setMs ?? ms + byMs - behindMs);
   // A jump is subtracted instead of restarting the age, so that repeated jumps cannot stop expiry.
   return jumps.reduce(
     (sumMs, { fromMs, untilMs }) => sumMs + Math.max(0, untilMs - Math.max(fromMs, startMs)),
@@ -41,7 +46,7 @@ export function addJump(dates: WrongDates, jump: Span): WrongDates {
 }
 
 /** Records readings of a clock that is behind. A span absorbs the earlier ones that it touches. */
-export function addLate(dates: WrongDates, readings: Span): WrongDates {
+export function addLate(dates: WrongDates, readings: Span, byMs: number): WrongDates {
   let { fromMs, untilMs } = readings;
   const others: LateSpan[] = [];
   for (const span of dates.late) {
@@ -50,9 +55,10 @@ export function addLate(dates: WrongDates, readings: Span): WrongDates {
     } else {
       fromMs = Math.min(fromMs, span.fromMs);
       untilMs = Math.max(untilMs, span.untilMs);
+      byMs = Math.max(byMs, span.byMs ?? 0);
     }
   }
-  return { ...dates, late: [...others, { fromMs, untilMs }].slice(-SPANS_MAX) };
+  return { ...dates, late: [...others, { fromMs, untilMs, byMs }].slice(-SPANS_MAX) };
 }
 
 /** Lists the spans of a clock that has not been set since, up to the end of their margins. */
@@ -62,7 +68,8 @@ export function listUnset({ late }: WrongDates): Span[] {
 }
 
 export function markSet(dates: WrongDates, nowMs: number): WrongDates {
-  return { ...dates, late: dates.late.map((span) => ({ ...span, setMs: span.setMs ?? nowMs })) };
+  const late = dates.late.map(({ fromMs, untilMs, setMs = nowMs }) => ({ fromMs, untilMs, setMs }));
+  return { ...dates, late };
 }
 
 /** Takes the readings from `setBackMs` to `nowMs` as right, and the later ones as wrong. */

@@ -15,15 +15,15 @@ Deno.test("one answer covers the clocks of all nodes, but no later step back", a
     const serverClock = new ServerClock({ timers });
     return { serverClock, holds: new Holds({ store, timers, serverClock, isOwn: () => isOwner }) };
   });
-  const listHeld = async () => {
+  const listBehind = async () => {
     for (const { holds } of nodes) await holds.followAnswers();
-    return nodes.map(({ serverClock }) => serverClock.readAges().isHeld);
+    return nodes.map(({ serverClock }) => serverClock.sequence.isBehind === true);
   };
   for (const { holds } of nodes) {
     wrongMs -= DAY_MS;
-    assertEquals(await listHeld(), [true, true]);
+    assertEquals(await listBehind(), [true, true]);
     assertEquals((await holds.accept(undefined)).length, 1);
-    for (let run = 0; run < 2; run++) assertEquals(await listHeld(), [false, false]);
+    for (let run = 0; run < 2; run++) assertEquals(await listBehind(), [false, false]);
     await holds.accept(undefined);
   }
 });
@@ -34,5 +34,5 @@ Deno.test("a step back is noticed from the record that release 1.0.0-rc.3 has le
   const timers = { ...systemTimers, now: () => Date.now() - DAY_MS };
   const serverClock = new ServerClock({ timers });
   await new Holds({ store, timers, serverClock, isOwn: () => true }).update();
-  assertEquals(serverClock.readAges().isHeld, true);
+  assertEquals(serverClock.sequence.isBehind, true);
 });
