@@ -129,6 +129,7 @@ export class Cache implements Evictable, Disposable {
 
   /** Lists the bucket, unless the listing from before a restart still applies. */
   start(resumed: Listing | undefined): Promise<void> {
+    if (this.isRecorder) this.#options.runInBackground(() => this.#recorder.maintain());
     if (resumed === undefined || !this.table.totals.isCounted) return this.scan();
     this.#lastScan = resumed;
     return this.#countUploads();
@@ -155,6 +156,8 @@ export class Cache implements Evictable, Disposable {
     this.freedBytes += change.freedBytes;
     this.#scan?.noteChange(change.key);
     this.table.apply(change);
+    // After a crash, a listing could order the arrivals only by a clock that may be wrong.
+    if (this.isRecorder && change.addedBytes !== undefined) void this.table.flush();
   }
 
   /** Records a new part, or with undefined the end of the upload. */

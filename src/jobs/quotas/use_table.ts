@@ -5,6 +5,7 @@
  */
 
 import { nextTurn } from "../../base/async/concurrency.ts";
+import { compareUtf8 } from "../../store/names.ts";
 import type { KeyChange } from "../../store/quota.ts";
 import {
   type DatedUse,
@@ -31,6 +32,8 @@ export class UseTable implements Disposable {
   #lastPosition: number;
   /** The last position at the start of the previous listing, or when the file was opened. */
   #listedPosition: number;
+  /** Whether the last write has failed. */
+  #isUnwritable = false;
   #isClosed = false;
 
   constructor(options: Omit<UseFileOptions, "onReplaced">) {
@@ -47,13 +50,24 @@ export class UseTable implements Disposable {
     return this.#buffer.has(key) ? this.#buffer.get(key) : this.file.find(key);
   }
 
-  /** Yields the entries after `after`, oldest first. It omits those changed since the flush. */
+  /**
+   * Yields the entries after `after`, oldest first. It omits those changed since the flush, unless
+   * they cannot be written, because eviction must also work on a full disk.
+   */
   *oldest(after: Use | undefined): Generator<Use> {
+    const unwritten = (this.#isUnwritable ? [...this.#buffer.values()] : [])
+      .flatMap((use) => use && (!after || compareUses(use, after) > 0) ? use : [])
+      .sort((a, b) => compareUses(b, a));
     do {
       const page = this.file.listOldest(after, PAGE_ENTRIES);
-      yield* page.filter(({ key }) => !this.#buffer.has(key));
+      for (const use of page.filter(({ key }) => !this.#buffer.has(key))) {
+        const newer = unwritten.findLastIndex((other) => compareUses(other, use) > 0);
+        yield* unwritten.splice(newer + 1).reverse();
+        yield use;
+      }
       after = page[PAGE_ENTRIES - 1];
     } while (after !== undefined);
+    yield* unwritten.reverse();
   }
 
   /** Records a use. `bytes` is the size of the key if it has no entry yet. */
@@ -131,7 +145,8 @@ export class UseTable implements Disposable {
   /** Writes the oldest changes. Returns whether it succeeded. */
   #write(limit: number): boolean {
     const changes = this.#buffer.entries().take(limit).toArray();
-    if (!this.file.write(changes)) return false;
+    this.#isUnwritable = !this.file.write(changes);
+    if (this.#isUnwritable) return false;
     for (const [key] of changes) this.#buffer.delete(key);
     return true;
   }
@@ -141,4 +156,9 @@ export class UseTable implements Disposable {
     this.#buffer.clear();
     this.#totals = { ...this.file.readTotals(), isCounted: false };
   }
+}
+
+/** Orders entries as the file does. */
+function compareUses(a: Use, b: Use): number {
+  return a.position - b.position || compareUtf8(a.key, b.key);
 }

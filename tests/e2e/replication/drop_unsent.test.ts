@@ -165,7 +165,7 @@ Deno.test(
       const { bavail, bsize } = statfsSync(disk.path);
       await Deno.writeFile(
         `${disk.path}/log`,
-        new Uint8Array(Math.max(0, bavail * bsize - 200 * KiB)),
+        new Uint8Array(bavail * bsize),
         { append: true },
       )
         .catch(() => {});

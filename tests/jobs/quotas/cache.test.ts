@@ -153,6 +153,19 @@ Deno.test("eviction begins in the background before a large cache is full", asyn
   assertEquals((await cache.keys()).includes("a"), false);
 });
 
+Deno.test("eviction keeps its order while the table of uses cannot be written", async () => {
+  await using cache = await openCache({ bytes: 40 });
+  for (const key of "dc") await cache.put(key, TEN);
+  await cache.maintain();
+  cache.room.listCaches()[0].table.file.write = () => false;
+  await cache.read("d");
+  for (const key of "ba") await cache.put(key, TEN);
+  await cache.put("z", TEN);
+  assertEquals(await cache.keys(), ["a", "b", "z"]);
+  for (const key of "yx") await cache.put(key, TEN);
+  assertEquals(await cache.keys(), ["x", "y", "z"]);
+});
+
 Deno.test("objects expire by their last use, unless they are locked", async () => {
   const lock = { settings: { lock: "{}" }, versioning: "Enabled" };
   await using cache = await openCache({ bytes: 1000, unusedMs: 3 * HOUR_MS }, lock);
