@@ -48,4 +48,11 @@ fi
 
 umount --lazy /sys/fs/cgroup
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-exec env container=zs3 /lib/systemd/systemd --system --unit=check.target --log-target=null --show-status=0
+# Concurrent systemds would otherwise share the service's cgroup, and kill each other's processes.
+mkdir -p "/sys/fs/cgroup/${output##*/}"
+echo 0 >"/sys/fs/cgroup/${output##*/}/cgroup.procs"
+exec unshare --cgroup sh -ec '
+	umount --lazy /sys/fs/cgroup
+	mount -t cgroup2 cgroup2 /sys/fs/cgroup
+	exec env container=zs3 /lib/systemd/systemd --system --unit=check.target --log-target=null --show-status=0
+'

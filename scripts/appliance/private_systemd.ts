@@ -1,5 +1,6 @@
 /** Boots a systemd in namespaces, which runs only the unit of zs3. */
 
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { READY_LINE, VARIABLES } from "./expect.ts";
 import type { StandIn } from "./stand_in.ts";
@@ -7,6 +8,14 @@ import { runTool, Skipped } from "./tool.ts";
 
 export const UNIT = new URL("zs3.service", import.meta.url);
 export const START_MS_MAX = 60_000;
+
+/** Removes the cgroup that boot_systemd.sh has created, once its killed processes have exited. */
+const REMOVE_CGROUP = `
+  umount --lazy /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup
+  for _ in $(seq 50); do
+    [ -d "/sys/fs/cgroup/$1" ] || exit 0
+    find "/sys/fs/cgroup/$1" -depth -type d -delete || sleep 0.1
+  done`;
 
 export async function requireNamespaces(): Promise<void> {
   try {
@@ -101,6 +110,9 @@ export class Manager implements AsyncDisposable {
       if (!(error instanceof TypeError)) throw error; // The process has already exited.
     }
     await this.#process.status;
+    // An empty cgroup that remains is harmless.
+    const words = ["--mount", "--cgroup", "sh", "-ec", REMOVE_CGROUP, "sh", basename(this.#dir)];
+    await runTool("unshare", words).catch(() => {});
   }
 }
 

@@ -53,8 +53,8 @@ async function makeShim(dir: string): Promise<string> {
 function listPages(): URL[] {
   const names = Array.from(Deno.readDirSync(MANUAL), ({ name }) => name).sort()
     .filter((name) => name.endsWith(".md"))
-    // appliance.test.ts and restoring.test.ts run these pages, on the machines that they describe.
-    .filter((name) => name !== "appliance.md" && name !== "restoring.md");
+    // The tests with the same names run these pages, on the machines that they describe.
+    .filter((name) => !["appliance.md", "recorder.md", "restoring.md"].includes(name));
   return [
     README,
     ...Array.from(new Set(["clients.md", ...names]), (name) => new URL(name, MANUAL)),

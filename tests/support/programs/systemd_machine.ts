@@ -10,9 +10,10 @@ const SCRIPTS = fileURLToPath(new URL("../../../scripts", import.meta.url));
 
 export type Machine = Awaited<ReturnType<typeof bootMachine>>;
 
-export async function bootMachine() {
+/** Several machines may share the program `shared`, which then is built only once. */
+export async function bootMachine(shared: StandIn | undefined = undefined) {
   await using stack = new AsyncDisposableStack();
-  const standIn = stack.use(await StandIn.make());
+  const standIn = shared ?? stack.use(await StandIn.make());
   // The machine mounts over /mnt, where the usual temporary directory may be.
   const dir = await Deno.makeTempDir({ dir: "/tmp", prefix: "zs3-appliance-" });
   stack.defer(() => Deno.remove(dir, { recursive: true }));

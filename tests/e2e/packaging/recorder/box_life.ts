@@ -1,0 +1,222 @@
+/** Takes one box through every kind of trouble, and checks its promises after each recording. */
+
+import { hash } from "node:crypto";
+import { assert, assertEquals } from "@std/assert";
+import { patternBytes } from "../../../support/bytes.ts";
+import { watchLogLine } from "../../../support/internal_errors.ts";
+import { readMetric } from "../../../support/programs/metric.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
+import { until } from "../../../support/until.ts";
+import { type Box, CLOCK_FILE, DISK, type Endpoint, QUOTA_BYTES } from "./fleet.ts";
+
+const KiB = 1024;
+const HOUR_MS = 3_600_000;
+/** The bytes that a box may have in flight, unless it sends one file alone. */
+const WINDOW_BYTES = QUOTA_BYTES / 16;
+/** The space that a write on a full disk needs apart from its body. */
+const MARGIN_BYTES = 256 * KiB;
+
+interface Recording {
+  readonly key: string;
+  readonly size: number;
+  readonly md5: string;
+}
+
+export class BoxLife {
+  /** The events so far, which a failure prints. */
+  readonly story: string[] = [];
+  /** The acknowledged recordings, in the order of their arrival. */
+  readonly recordings: Recording[] = [];
+  refused = 0;
+  dropped = 0;
+  /** The keys that are neither on the box nor at the center. */
+  lost = new Set<string>();
+  readonly #box: Box;
+  readonly #center: Endpoint;
+  readonly #random: SeededRandom;
+  #uploads = 0;
+  #isDiskFull = false;
+
+  constructor(box: Box, center: Endpoint, random: SeededRandom) {
+    this.#box = box;
+    this.#center = center;
+    this.#random = random;
+  }
+
+  async run(): Promise<void> {
+    await this.#reset();
+    await this.#recordSome();
+    for (const event of this.#planEvents()) {
+      await event();
+      await this.#recordSome();
+    }
+    await this.#finish();
+  }
+
+  /** Merges the troubles at random. Each has a beginning and an end, in that order. */
+  #planEvents(): (() => unknown)[] {
+    const random = this.#random;
+    const lateMs = -random.pick([HOUR_MS, 400 * 24 * HOUR_MS]);
+    const troubles = [
+      [() => this.#setLine("down"), () => this.#setLine("slow"), () => this.#setLine("down")],
+      [() => this.#fillDisk(), () => this.#fillDisk(), () => this.#clearDisk()],
+      [() => this.#kill(0)],
+      // libfaketime would shift only QEMU's own calls.
+      this.#box.isArm ? [] : [() => this.#kill(lateMs), () => this.#setClock(0)],
+    ];
+    const events = [];
+    while (troubles.some((steps) => steps.length > 0)) {
+      events.push(random.pick(troubles.filter((steps) => steps.length > 0)).shift());
+    }
+    return events;
+  }
+
+  /** Gives the box an empty disk and a correct clock, and empties its prefix at the center. */
+  async #reset(): Promise<void> {
+    const { name, machine } = this.#box;
+    const empty = `rm -rf ${DISK}/*; echo +0 >${CLOCK_FILE}; : >"$1/log"`;
+    await machine.shell(`systemctl stop zs3; ${empty}`, machine.dir);
+    for (const key of (await this.#listCopies()).keys()) {
+      await this.#center.send("DELETE", `/fleet/${name}/${key}`);
+    }
+    this.#setLine("up");
+    await machine.shell("systemctl start zs3");
+    await this.#untilServing();
+  }
+
+  #setLine(state: "up" | "slow" | "down"): void {
+    const { line } = this.#box;
+    this.story.push(`line ${state}`);
+    line.conditions.isDown = state === "down";
+    line.conditions.bytesPerSecond = state === "slow" ? 200 * KiB : Infinity;
+    if (state === "down") line.disconnect();
+  }
+
+  async #fillDisk(): Promise<void> {
+    this.story.push("a log fills the disk");
+    this.#isDiskFull = true;
+    await this.#box.machine.shell(`cat /dev/zero >>${DISK}/log || true`);
+  }
+
+  async #clearDisk(): Promise<void> {
+    this.story.push("the log is removed");
+    this.#isDiskFull = false;
+    await this.#box.machine.shell(`rm -f ${DISK}/log`);
+  }
+
+  /** Kills the server during an upload. systemd starts it again, with the given clock. */
+  async #kill(clockOffsetMs: number): Promise<void> {
+    const { machine, api } = this.#box;
+    this.story.push(`kill -9, and a clock that is off by ${clockOffsetMs} ms`);
+    const killing = machine.shell(
+      `kill -9 $(systemctl show --value -p MainPID zs3); echo "$1" >${CLOCK_FILE}`,
+      formatOffset(clockOffsetMs),
+    );
+    let upload = await this.#upload();
+    for (; upload.status !== undefined; upload = await this.#upload()) {
+      if (upload.status === 200) this.recordings.push(upload.recording);
+    }
+    await killing;
+    api.clockOffsetMs = clockOffsetMs;
+    await this.#untilServing();
+    // The server may have stored the last recording without acknowledging it.
+    const { recording } = upload;
+    if ((await api.list("rec")).has(recording.key)) this.recordings.push(recording);
+    await this.#checkLosses(false);
+  }
+
+  /** Sets the clock of the running server, as NTP does. */
+  async #setClock(offsetMs: number): Promise<void> {
+    this.story.push("the clock is set");
+    await this.#box.machine.shell(`echo "$1" >${CLOCK_FILE}`, formatOffset(offsetMs));
+    this.#box.api.clockOffsetMs = offsetMs;
+    await this.#untilServing();
+  }
+
+  #untilServing(): Promise<void> {
+    return until(() => this.#box.api.list("rec").then(() => true, () => false), "the box");
+  }
+
+  async #recordSome(): Promise<void> {
+    for (let left = 3 + this.#random.below(4); left > 0; left--) {
+      const { recording, status, text } = await this.#upload();
+      if (status === 200) this.recordings.push(recording);
+      else await this.#checkRefusal(recording, status, text);
+      await this.#checkLosses(true);
+    }
+  }
+
+  /** The names count down, so that the order of the keys cannot stand in for that of arrival. */
+  async #upload() {
+    const key = `${9999 - this.#uploads++}.mp4`;
+    const size = (this.#random.oneIn(6) ? 10 : 150 + this.#random.below(250)) * KiB;
+    const body = patternBytes(size, this.#uploads);
+    const { status, text } = await this.#box.api.send("PUT", `/rec/${key}`, body)
+      .catch((error) => ({ status: undefined, text: String(error) }));
+    this.story.push(`${key} of ${size / KiB} KiB: ${status}`);
+    return { recording: { key, size, md5: hash("md5", body) }, status, text };
+  }
+
+  /** A recording may be refused only on a full disk, and only if no drop would admit it. */
+  async #checkRefusal({ key, size }: Recording, status: number, text: string): Promise<void> {
+    assert(status === 507 && this.#isDiskFull, `${key} was refused: ${status} ${text}`);
+    const onBox = await this.#box.api.list("rec");
+    const sizes = this.recordings.filter(({ key }) => onBox.has(key)).map(({ size }) => size);
+    const droppable = sum(sizes) - Math.max(WINDOW_BYTES, ...sizes);
+    assert(droppable < size + MARGIN_BYTES, `${key} was refused, but ${droppable} bytes could go`);
+    this.refused++;
+  }
+
+  /** Each new loss must be counted, and only the files in flight may be older and still unsent. */
+  async #checkLosses(isAfterOneWrite: boolean): Promise<void> {
+    const { api } = this.#box;
+    const onBox = await api.list("rec");
+    const copies = await this.#listCopies();
+    const dropped = await readMetric(api, 'zs3_dropped_unsent_total{bucket="rec"}');
+    for (const { key, md5 } of this.recordings) {
+      assertEquals([onBox.get(key) ?? md5, copies.get(key) ?? md5], [md5, md5], key);
+    }
+    const unsent = this.recordings.filter(({ key }) => !copies.has(key));
+    const lost = unsent.filter(({ key }) => !onBox.has(key));
+    const fresh = lost.filter(({ key }) => !this.lost.has(key));
+    if (dropped !== this.dropped || fresh.length > 0) {
+      this.story.push(`  lost ${fresh.map(({ key }) => key)}, counted ${dropped - this.dropped}`);
+    }
+    assert(fresh.length <= dropped - this.dropped, "a loss was not counted");
+    const older = unsent.slice(0, Math.max(0, unsent.indexOf(fresh.at(-1))))
+      .filter(({ key }) => onBox.has(key));
+    assert(
+      !isAfterOneWrite || older.length <= 1 || sum(older.map(({ size }) => size)) <= WINDOW_BYTES,
+      `a recording was dropped while ${older.map(({ key }) => key)} waited`,
+    );
+    this.lost = new Set(lost.map(({ key }) => key));
+    this.dropped = dropped;
+  }
+
+  /** With the line back, the center gets every file, and the status names the loss. */
+  async #finish(): Promise<void> {
+    const { api, machine } = this.#box;
+    this.#setLine("up");
+    await until(async () => {
+      const copies = await this.#listCopies();
+      return (await api.list("rec")).keys().every((key) => copies.has(key));
+    }, "the last copies");
+    await this.#checkLosses(false);
+    const { recorders, problemDetails } = JSON.parse((await api.send("GET", "/_zs3/status")).text);
+    assertEquals(recorders[0].droppedObjects, this.dropped);
+    assertEquals(problemDetails.some(({ kind }) => kind === "unsent-dropped"), this.dropped > 0);
+    (await Deno.readTextFile(`${machine.dir}/log`)).split("\n").forEach(watchLogLine);
+  }
+
+  #listCopies(): Promise<Map<string, string>> {
+    return this.#center.list("fleet", `${this.#box.name}/`);
+  }
+}
+
+function formatOffset(offsetMs: number): string {
+  return `${offsetMs < 0 ? "" : "+"}${offsetMs / 1000}`;
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}
