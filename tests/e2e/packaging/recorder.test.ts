@@ -9,6 +9,7 @@
 
 import { dirname } from "node:path";
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { printLine } from "../../../src/cli/print.ts";
 import { findClockObstacle } from "../../network/host_program.ts";
 import { findTool, skipUnlessRequired } from "../../support/clients/tools.ts";
 import { mayMount } from "../../support/disks/mount.ts";
@@ -56,7 +57,8 @@ async function runSeed({ center, boxes }: Fleet, seed: number): Promise<void> {
   });
   assert(failures.length === 0, [`replay with ZS3_TEST_SEED=${seed}`, ...failures].join("\n"));
   const total = (count) => lives.reduce((sum, life) => sum + count(life), 0);
-  console.log(
+  printLine(
+    Deno.stdout,
     `${total((it) => it.recordings.length)} recordings, ${total((it) => it.lost.size)} lost, ` +
       `${total((it) => it.dropped)} counted as dropped, ${total((it) => it.refused)} refused`,
   );
