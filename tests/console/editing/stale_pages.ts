@@ -244,6 +244,23 @@ export async function testStalePages(step, user): Promise<void> {
     await sees("Erased from the listed copies");
   });
 
+  await step("a stale restore deletes no object that it has not counted", async () => {
+    await server.must("PUT", "/pasts/work/a.txt", "a");
+    await untilCopied(server);
+    await user.open(`objects/pasts/work/?at=${new Date().toISOString()}`, "a.txt");
+    await press("Restore this folder");
+    await press("Also delete objects that did not exist then");
+    await sees("It removes 0.");
+    await server.must("PUT", "/pasts/work/late.txt", "late");
+    await untilCopied(server);
+    await press("Restore");
+    await sees(STALE);
+    await sees("It removes 1.");
+    assertEquals(await user.read("/pasts/work/late.txt"), "late");
+    await press("Restore");
+    await sees("0 files restored, 1 newer object deleted");
+  });
+
   await step("a stale dialog does not delete the content that has replaced a version", async () => {
     await suspendAfter(server, "pasts", "a.txt");
     await server.must("PUT", "/pasts/a.txt", "shown");
@@ -256,38 +273,71 @@ export async function testStalePages(step, user): Promise<void> {
     assertEquals(await user.read("/pasts/a.txt"), "newer");
   });
 
+  const Password = "a password for mia";
+  const signIn = async () => {
+    await fill("User name or access key", "mia");
+    await fill("Password or secret key", Password);
+    await press("Sign in");
+  };
+  /** Ends the session, and submits the open dialog. */
+  const expireSession = async () => {
+    await iam.do("SetPassword", { UserName: "mia", Password });
+    // `press` would look for the button again if the page reloaded before it had finished.
+    await page.evaluate(() => document.querySelector("dialog [type=submit]").click());
+    await sees("Your session has expired.");
+  };
+
   await step("an editor's input outlasts a session that expires", async () => {
-    const Password = "a password for mia";
     await iam.do("SetPassword", { UserName: "mia", Password });
     await iam.do("AttachUserPolicy", {
       UserName: "mia",
       PolicyArn: "arn:aws:iam::aws:policy/AmazonS3FullAccess",
     });
-    const signIn = async () => {
-      await fill("User name or access key", "mia");
-      await fill("Password or secret key", Password);
-      await press("Sign in");
-      await press("ChangeWebsite");
-    };
     await page.evaluate(() => sessionStorage.clear());
     await user.open("settings/stale", "Sign in");
     await signIn();
+    await press("ChangeWebsite");
     await fill("Error document", "draft.html");
     const stored = await user.read("/stale?website");
     // A row that is still loading would notice the end of the session before Save does.
     await page.waitForFunction(() =>
       [...document.querySelectorAll(".setting .state")].slice(0, -1).every((it) => it.textContent)
     );
-    await iam.do("SetPassword", { UserName: "mia", Password }); // This ends the session.
-    // `press` would look for the button again if the page reloaded before it had finished.
-    await page.evaluate(() => document.querySelector("dialog [type=submit]").click());
-    await sees("Your session has expired.");
+    await expireSession();
     assertEquals(await user.read("/stale?website"), stored);
     await signIn();
+    await press("ChangeWebsite");
     assertEquals(await user.valueOf("Error document"), "draft.html");
     await press("Save");
     await seesDialogs(0);
     await has("/stale?website", "draft.html", "theirs.html");
+  });
+
+  await step("a folder's draft does not make its bucket public", async () => {
+    await server.must("PUT", "/drafts");
+    for (const key of ["secret", "pub/a"]) await server.must("PUT", `/drafts/${key}`, "a");
+    const Resource = "arn:aws:s3:::drafts/pub/part/*";
+    const grant = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource };
+    await server.must("PUT", "/drafts?policy", JSON.stringify(policy(grant)));
+    const openFolder = async () => {
+      await user.open("objects/drafts/pub/", "Show deleted");
+      await press("More actions", "Public access");
+      await sees("Anyone can read drafts/pub/part/");
+    };
+    await openFolder();
+    await fill("Make this folder", "public");
+    await sees("Make public");
+    await expireSession();
+    await signIn();
+    await sees("Show deleted");
+    await user.open("settings/drafts", "Settings");
+    await press("ChangePublic access");
+    await seesDialogs(1);
+    await press("Save");
+    await seesDialogs(0);
+    assertEquals(await user.anonymous("GET", "/drafts/secret"), 403);
+    await openFolder();
+    assertEquals(await user.valueOf("Make this folder"), "public");
     await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
   });
 }

@@ -9,6 +9,8 @@
 export type Values = Readonly<Record<string, string | undefined>>;
 
 export interface Form<Document> {
+  /** The name that keeps this form's drafts apart from those of the document's other forms. */
+  readonly id?: string;
   read(document: Document): Values;
   /** Applies values that differ from the document's. Throws if a value is invalid. */
   write(document: Document, changes: Values): Document;
@@ -22,9 +24,11 @@ export interface FormField<Document> {
 /** Returns a form whose fields are written in the order of their declaration. */
 export function formOf<Document>(
   fields: Readonly<Record<string, FormField<Document>>>,
+  id = "",
 ): Form<Document> {
   const entries = Object.entries(fields);
   return {
+    id,
     read: (document) => Object.fromEntries(entries.map(([name, it]) => [name, it.get(document)])),
     write: (document, changes) =>
       entries.reduce((edited, [name, field]) => {

@@ -21,6 +21,7 @@ export const POLICY_FORM = formOf<string>({
 
 /** Has a field for each folder of a member, whose value is "read" or "write". */
 export const FOLDERS_FORM: Form<string> = {
+  id: "folders",
   read: (policy) => valuesOfFolders(findMemberFolders(policy) ?? []),
   write(policy, changes) {
     if (Object.keys(changes).length === 0) return policy;
@@ -39,7 +40,7 @@ export function accessForm(bucket: string): Form<string> {
       get: (policy) => findPublicLevel(policy, bucket),
       set: (policy, level) => withPublicLevel(policy, bucket, level),
     },
-  });
+  }, "bucket");
 }
 
 /**
@@ -55,7 +56,7 @@ export function folderAccessForm(bucket: string, prefix: string): Form<string> {
       },
       set: (policy, level) => withPublicFolder(policy, bucket, prefix, level === "public"),
     },
-  });
+  }, `folder ${prefix}`);
 }
 
 export function valuesOfFolders(folders: readonly MemberFolder[]): Values {

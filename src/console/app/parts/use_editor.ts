@@ -51,7 +51,8 @@ export function useEditor<Document>(
   suggest: Suggest<Document> = () => ({}),
 ): Editor<Document> {
   const [source] = useState(given);
-  const [draft] = useState(() => takeDraft<Draft<Document>>(client.session, source.id));
+  const [draftId] = useState(() => JSON.stringify([source.id, form.id]));
+  const [draft] = useState(() => takeDraft<Draft<Document>>(client.session, draftId));
   const [input, setInput] = useState(draft?.input ?? {});
   // A draft continues from the document that it was based on, so that a change is noticed.
   const [earlier] = useState(draft?.document === undefined ? [] : [draft.document]);
@@ -70,7 +71,7 @@ export function useEditor<Document>(
   const edit = (document: Document, changes?: Values) =>
     applyInput(form, document, { ...suggested, ...input, ...changes });
   useWindowEvent("pagehide", () => {
-    if (Object.keys(input).length > 0) keepDraft(client.session, source.id, { input, document });
+    if (Object.keys(input).length > 0) keepDraft(client.session, draftId, { input, document });
   });
   return {
     document,

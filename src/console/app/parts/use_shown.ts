@@ -16,7 +16,7 @@ export interface Shown<State> {
   readonly refresh: () => Promise<void>;
 }
 
-const CHANGED = "This was changed elsewhere in the meantime, so nothing was done. " +
+export const CHANGED = "This was changed elsewhere in the meantime, so nothing was done. " +
   "Check the current state, and then try again.";
 
 /**

@@ -12,6 +12,7 @@ import { counted, formatCount, formatMinute } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { More } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { CHANGED } from "../../parts/use_shown.ts";
 import { handedOver } from "../restore_banners.tsx";
 import { localize } from "../status/shown_problems.ts";
 import { LINES_MAX, type Outcome, placeOf, restoreSelection } from "./restore_selection.ts";
@@ -50,16 +51,19 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
   const [result, setResult] = useState<Outcome>();
   /** The files that the job has changed, while it runs. */
   const [changed, setChanged] = useState<number>();
-  const { value, error } = useLoad(
-    async (signal) => ({
-      removes,
-      ...await restoreSelection({ ...selection, removes, isDryRun: true }, signal),
-    }),
+  const preview = (signal: AbortSignal) =>
+    restoreSelection({ ...selection, removes, isDryRun: true }, signal);
+  const { value, error, reload } = useLoad(
+    async (signal) => ({ removes, ...await preview(signal) }),
     [removes],
   );
   const plan = value?.removes === removes ? value : undefined;
   const planned = plan ? plan.added + plan.replaced + plan.removed : 0;
   const submit = async (signal: AbortSignal) => {
+    if (removes && (await preview(signal)).removed > (plan?.removed ?? 0)) {
+      reload();
+      throw new Error(CHANGED);
+    }
     const order = { ...selection, removes, isDryRun: false };
     const outcome = await restoreSelection(order, signal, setChanged).finally(() => {
       setChanged(undefined);
