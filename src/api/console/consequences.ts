@@ -11,6 +11,7 @@ import { count, DAY_MS, formatBytes } from "../../base/quantities.ts";
 import { allUploads, allVersions, infoOf } from "../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
+import { isRecorder } from "../../store/quota.ts";
 import { findExpiration, findRemovals, findUploadRule } from "../../store/rules/lifecycle.ts";
 import { isLocked } from "../../store/rules/object_lock.ts";
 import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
@@ -30,7 +31,7 @@ import { requireReplication } from "../s3/replication/add_target.ts";
 export type PlannedAction =
   & { readonly bucket: string }
   & (
-    | { readonly action: "deleteBucket" | "accept" }
+    | { readonly action: "deleteBucket" | "accept" | "clearCache" }
     | { readonly action: "evict"; readonly bytes: number; readonly dropsUnsent?: boolean }
     /** `rules` is a lifecycle configuration. */
     | { readonly action: "expire"; readonly rules: string }
@@ -65,6 +66,7 @@ const LATEST_DATE_MS = Date.parse("9999-12-31");
 const PREVIEWS = new Map<string | undefined, Preview>([
   ["deleteBucket", previewBucketDeletion],
   ["accept", previewAcceptance],
+  ["clearCache", previewClearing],
   ["evict", previewEviction],
   ["expire", previewExpiry],
   ["delete", previewDeletion],
@@ -127,6 +129,22 @@ async function previewAcceptance({ admin, services }: Asking, { name }: BucketIn
   const effects = await (await requireReplication(services)).previewAccept(name);
   if (effects.length === 0) throw invalidArgument(`${name} has no unanswered change any more.`);
   return { effects };
+}
+
+/** Warns if a cache holds files that no build can make again. Other caches are not counted. */
+async function previewClearing({ admin, services: { store } }: Asking, bucket: BucketInfo) {
+  requireAdmin(admin);
+  const folder = findServedPath(store, bucket.name);
+  const places = [
+    ...folder === undefined ? [] : [`That deletes the files in the folder ${folder}.`],
+    ...isRecorder(bucket.settings) ? ["That includes files that have not been replicated."] : [],
+  ];
+  if (places.length === 0) return { effects: [] };
+  let files = 0;
+  for await (const versions of allVersions(store, bucket.name, { skipsHashing: true })) {
+    files += versions.filter(({ kind }) => kind === "object").length;
+  }
+  return { effects: [`${count(files, "file")} will be permanently deleted.`, ...places] };
 }
 
 async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Fields) {

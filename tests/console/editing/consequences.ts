@@ -188,4 +188,18 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     await seesDialogs(0);
     await user.has("/family?quota", "<StorageQuota>2000<");
   });
+
+  await step("clearing a cache names the files that no build can make again", async () => {
+    await server.must("PUT", "/camera/clip.mp4", "a");
+    const warnings = {
+      family: `That deletes the files in the folder ${folder}.`,
+      camera: "That includes files that have not been replicated.",
+    };
+    for (const [bucket, warning] of Object.entries(warnings)) {
+      await user.open(`cache/${bucket}`, "Hit rate");
+      await press("Clear");
+      await sees(warning);
+    }
+    await sees("1 file will be permanently deleted.");
+  });
 }

@@ -126,6 +126,35 @@ export async function testRichSettings(step, user): Promise<void> {
     assertMatch(headers.get("x-amz-meta-author"), /Zo/);
   });
 
+  await step("a rename asks before it leaves a lock behind", async () => {
+    await server.must("PUT", "/held/case/b.txt", "b", { "x-amz-object-lock-legal-hold": "ON" });
+    await user.open("objects/held/", "case");
+    await user.select("case/");
+    await press("Rename");
+    await fill("New name", "closed");
+    await press("Rename");
+    await sees("A retention or legal hold does not follow a moved object.");
+    await press("Cancel");
+    await sees("It stays where it is, with its lock.");
+    assertEquals(await user.read("/held/case/b.txt"), "b");
+    assertEquals((await server.send("HEAD", "/held/closed/b.txt")).status, 404);
+    await press("Rename", "Continue");
+    await seesDialogs(0);
+    assertEquals(await user.read("/held/closed/b.txt"), "b");
+    assertMatch(await user.read("/held?versions&prefix=case/"), /<Version><Key>case\/b.txt</);
+  });
+
+  await step("New folder keeps the metadata of a folder that exists", async () => {
+    await server.must("PUT", "/rich/mounted/", "", { "x-amz-meta-mode": "448" });
+    await user.open("objects/rich/", "mounted");
+    await press("New folder");
+    await fill("Name", "mounted");
+    await press("Create");
+    await seesDialogs(0);
+    const { headers } = await server.must("HEAD", "/rich/mounted/");
+    assertEquals(headers.get("x-amz-meta-mode"), "448");
+  });
+
   await step("a user who may not read a lock or an ACL ends neither unknowingly", async () => {
     const Action = ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:*ObjectTagging"]
       .concat("s3:DeleteObject");
@@ -166,7 +195,7 @@ export async function testRichSettings(step, user): Promise<void> {
       assertEquals(await user.anonymous("GET", "/held/open.txt"), 200);
       assertEquals((await server.send("HEAD", "/held/moved.txt")).status, 404);
       await press("Rename", "Continue");
-      await sees("1 object renamed");
+      await seesDialogs(0);
       assertEquals(await user.anonymous("GET", "/held/moved.txt"), 403);
     } finally {
       await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);

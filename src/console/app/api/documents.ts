@@ -7,15 +7,13 @@ import { client, pathOf } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
 import {
   grantHeaders,
+  lockHeaders,
   NOT_INHERITED,
   readHeaders,
   readTags,
   REPLACED,
   writeTags,
 } from "./object_details.ts";
-
-const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
-const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
 
 /** The field of a metadata document whose ACL the user may not read. It is not sent as a header. */
 export const UNREADABLE_ACL = "unreadable ACL";
@@ -47,15 +45,13 @@ export function metadataSource(bucket: string, key: string): Source<Values> {
     id: `${bucket}/${key}?metadata`,
     async read() {
       const headers = await readHeaders(bucket, { key });
-      // The server refuses a retention that has already ended.
-      const isRetained = Date.parse(headers.get(RETAINED_UNTIL) ?? "") > Date.now();
-      const repeated = [...headers].filter(([name, value]) =>
+      const repeated = [...headers].filter(([name]) =>
         [...NOT_INHERITED, ...REPLACED, "content-type"].includes(name) ||
-        name.startsWith("x-amz-meta-") || (name === LEGAL_HOLD && value === "ON") ||
-        (isRetained && [RETAINED_UNTIL, "x-amz-object-lock-mode"].includes(name))
+        name.startsWith("x-amz-meta-")
       );
       return {
         ...Object.fromEntries(repeated.map(([name, value]) => [name, decodeHeader(value)])),
+        ...lockHeaders(headers),
         ...await grantHeaders(bucket, key) ?? { [UNREADABLE_ACL]: "true" },
         // The bucket's default may encrypt a plain file, which would otherwise get a new date.
         ...(!headers.has("x-amz-server-side-encryption") && { "x-zs3-file-time": "source" }),

@@ -26,6 +26,9 @@ export interface ObjectDetails {
 export type Pairs = readonly (readonly [name: string, value: string])[];
 
 const METADATA = "x-amz-meta-";
+const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
+const LOCK_MODE = "x-amz-object-lock-mode";
+const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
 
 /** The properties that a copy never inherits from its source, so the request must repeat them. */
 export const NOT_INHERITED = [
@@ -73,9 +76,9 @@ export function datesOf(headers: Headers): Pick<ObjectDetails, "modified" | "fil
 
 export async function readDetails(bucket: string, version: VersionId): Promise<ObjectDetails> {
   const headers = await readHeaders(bucket, version);
-  const retainedUntil = headers.get("x-amz-object-lock-retain-until-date");
-  const isHeld = headers.get("x-amz-object-lock-legal-hold") === "ON";
-  const lockMode = headers.get("x-amz-object-lock-mode");
+  const retainedUntil = headers.get(RETAINED_UNTIL);
+  const isHeld = headers.get(LEGAL_HOLD) === "ON";
+  const lockMode = headers.get(LOCK_MODE);
   const retention = retainedUntil && `until ${retainedUntil.slice(0, 10)} (${lockMode})`;
   const metadata = [...headers].filter(([name]) => name.startsWith(METADATA))
     .map(([name, value]) => [name.slice(METADATA.length), decodeHeader(value)]);
@@ -90,6 +93,16 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
     governedUntil: lockMode === "GOVERNANCE" ? new Date(retainedUntil ?? 0) : undefined,
     metadata: Object.fromEntries(metadata),
   };
+}
+
+/** Returns the headers of a retention that has not ended, and of a legal hold that is on. */
+export function lockHeaders(headers: Headers): Record<string, string> {
+  const isRetained = Date.parse(headers.get(RETAINED_UNTIL) ?? "") > Date.now();
+  const names = [
+    ...isRetained ? [RETAINED_UNTIL, LOCK_MODE] : [],
+    ...headers.get(LEGAL_HOLD) === "ON" ? [LEGAL_HOLD] : [],
+  ];
+  return pickHeaders(headers, (name) => names.includes(name));
 }
 
 export function pickHeaders(

@@ -2,6 +2,7 @@
 
 import { readVersioning } from "./bucket_settings.ts";
 import { client, pathOf, type RequestHeaders, type RequestOptions } from "./client.ts";
+import { hasCode } from "./server_error.ts";
 import { childrenOf, element, leaf, textOf } from "./xml.ts";
 
 /** An entry in a listing: a folder or an object. */
@@ -208,9 +209,11 @@ export async function deleteAll(
   if (refused !== undefined) throw new Error(refused.message);
 }
 
-/** Creates a folder, which is an empty object whose key ends with "/". */
+/** Creates a folder, which is an empty object whose key ends with "/", unless it exists. */
 export async function createFolder(bucket: string, prefix: string): Promise<void> {
-  await client.send({ method: "PUT", path: pathOf(bucket, prefix), headers: {}, body: "" });
+  const headers = { "if-none-match": "*" };
+  await client.send({ method: "PUT", path: pathOf(bucket, prefix), headers, body: "" })
+    .catch((error) => hasCode(error, "PreconditionFailed") || Promise.reject(error));
 }
 
 /** Returns the request for the content of a version, or of a state in a copy. */

@@ -2,7 +2,7 @@
 
 import { type Consequences, type PlannedAction, readConsequences } from "../api/in_force.ts";
 import { Dialog, type DialogProps } from "./dialog.tsx";
-import { Fault, Loading } from "./states.tsx";
+import { Fault, Loading, Warnings } from "./states.tsx";
 import { useShown } from "./use_shown.ts";
 
 interface ConsequenceProps extends Omit<DialogProps, "onSubmit"> {
@@ -21,7 +21,7 @@ export function ConsequenceDialog({ planned, onConfirm, children, ...dialog }: C
     >
       {state === undefined && error === undefined && <Loading />}
       <Fault error={error} />
-      {state?.effects.map((effect) => <p key={effect} class="warning">{effect}</p>)}
+      <Warnings texts={state?.effects} />
       {error === undefined && children}
     </Dialog>
   );

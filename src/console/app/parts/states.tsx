@@ -82,3 +82,7 @@ export function Refused({ children }: { readonly children?: ComponentChildren })
     </Empty>
   );
 }
+
+export function Warnings({ texts = [] }: { readonly texts: readonly string[] | undefined }) {
+  return <>{texts.map((text) => <p key={text} class="warning">{text}</p>)}</>;
+}

@@ -3,6 +3,7 @@
 import type { CachePoint, CacheStats } from "../../../../api/admin/cache_stats.ts";
 import type { ClearedBatch, RemovedBatch } from "../../../../api/admin/caches/cache_types.ts";
 import { client } from "../../api/client.ts";
+import { readConsequences } from "../../api/in_force.ts";
 import { SERVER } from "../../api/server.ts";
 import { Command } from "../../parts/command.tsx";
 import { DialogButton } from "../../parts/dialog.tsx";
@@ -12,6 +13,8 @@ import { Icon } from "../../parts/icon.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { goTo, linkTo } from "../../parts/route.ts";
+import { Fault, Warnings } from "../../parts/states.tsx";
+import { useLoad } from "../../parts/use_load.ts";
 import { Chart } from "../status/chart.tsx";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 
@@ -20,7 +23,7 @@ const PERIOD_SECONDS_MIN = 3600;
 const CLEAR_TEXTS = {
   clear: {
     verb: "Clear",
-    effect: "All entries are deleted. The tokens keep working, and builds fill the cache again.",
+    effect: "All entries are deleted. The tokens keep working.",
   },
   remove: {
     verb: "Remove",
@@ -153,6 +156,7 @@ type Batch = ClearedBatch & Partial<RemovedBatch>;
 /** Confirms clearing or removing a cache, and shows the progress. */
 function ClearDialog({ bucket, action, onChange }: ClearProps) {
   const { verb, effect } = CLEAR_TEXTS[action];
+  const { value, error } = useLoad(() => readConsequences({ action: "clearCache", bucket }), []);
   const submit = async ({ signal, report }: Task) => {
     let batch: Batch | undefined;
     let objects = 0;
@@ -187,9 +191,12 @@ function ClearDialog({ bucket, action, onChange }: ClearProps) {
       title={`${verb} ${bucket}?`}
       action={`${verb} cache`}
       isDanger
+      isDisabled={value === undefined}
       onSubmit={(task) => submit(task).finally(action === "clear" ? onChange : undefined)}
     >
       <p>{effect}</p>
+      <Warnings texts={value?.effects} />
+      <Fault error={error} />
     </TaskDialog>
   );
 }

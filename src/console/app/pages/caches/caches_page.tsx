@@ -12,7 +12,7 @@ import { Dialog, DialogButton, useClose } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
-import { Empty } from "../../parts/states.tsx";
+import { Empty, Warnings } from "../../parts/states.tsx";
 import { Table } from "../../parts/table.tsx";
 import { withPort } from "../../parts/with_port.ts";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
@@ -136,7 +136,7 @@ function CreatedDialog({ name, url, writeToken, readToken, settings, warnings }:
         Copy the tokens now, because the console shows them only once. The command{" "}
         <code>{withPort(`zs3 cache create ${name}`, SERVER.port)}</code> prints them again.
       </p>
-      {warnings.map((warning) => <p key={warning} class="warning">{warning}</p>)}
+      <Warnings texts={warnings} />
       {Object.entries(values).map(([label, text]) => (
         <div key={label} class="labeled">
           <span>{label}</span>

@@ -1,13 +1,12 @@
 /** The dialogs that rename, move and copy objects and folders. */
 
 import { folderOf } from "../../api/objects.ts";
-import { Dialog } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { counted, formatCount } from "../../parts/format.ts";
 import { notify, warn } from "../../parts/notices.tsx";
 import { useFolderPermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
-import { useQuestion } from "../../parts/use_question.ts";
+import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { useFolderPicker } from "../folder_picker.tsx";
 import type { CopyPlan } from "./copy_selection.ts";
 import { findLeftBehind } from "./left_behind.ts";
@@ -72,19 +71,7 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
  * confirmation if the plan has warnings.
  */
 function useCopy({ selection, onChange }: SelectionDialogProps) {
-  const [confirmation, ask] = useQuestion<boolean>();
-  const confirm = (warnings: readonly string[]) =>
-    ask((answer) => (
-      <Dialog
-        title="Continue?"
-        action="Continue"
-        isDanger
-        onClose={() => answer(false)}
-        onSubmit={() => answer(true)}
-      >
-        {warnings.map((text) => <p key={text} class="warning">{text}</p>)}
-      </Dialog>
-    ));
+  const [confirmation, confirm] = useConfirmation("Continue?", "Continue");
   const run = async (plan: CopyPlan, task: Task): Promise<void> => {
     // The listing is refreshed when the dialog closes, which is after the check below.
     let isChanged = false;
@@ -111,10 +98,7 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
 }
 
 /** Returns whether a plan takes files out of a folder, which may be shared. */
-function leavesFolder(
-  { bucket, entries }: Selection,
-  plan: CopyPlan,
-): boolean {
+function leavesFolder({ bucket, entries }: Selection, plan: CopyPlan): boolean {
   if (plan.verb === "copied") return false;
   // A search result can be in a subfolder of `from`.
   return plan.bucket !== bucket ||

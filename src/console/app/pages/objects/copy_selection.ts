@@ -10,12 +10,13 @@ import {
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
 import { isInForce, readPublicAccess } from "../../api/in_force.ts";
-import { grantHeaders } from "../../api/object_details.ts";
+import { grantHeaders, lockHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import { listPublicFolders, withPublicFolder } from "../../forms/public_folders.ts";
 import { formatCount } from "../../parts/format.ts";
 import type { Task } from "../../parts/progress.tsx";
+import { askingOnce } from "../../parts/use_confirmation.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
 import { pathOfGrant } from "../public_access.tsx";
 import { forEachObject, listSelection, type Selection } from "./selection.ts";
@@ -40,13 +41,15 @@ interface BucketKeys {
 }
 
 interface CopyBatch extends Batch {
-  /** Asks once whether a move may reset the ACLs that the user cannot read. */
-  readonly mayResetAcls: () => Promise<boolean>;
+  /** Shows a warning once for the whole batch, and returns whether the user has accepted it. */
+  readonly accepts: (warning: string) => Promise<boolean>;
 }
 
 const NAMES_SHOWN_MAX = 3;
 const ACL_RESET = "The server can only copy these objects, and you may not read their ACLs. " +
   "Moving them resets the ACLs to private, so anyone who has access only through one will lose it.";
+const LOCK_LEFT = "A retention or legal hold does not follow a moved object. The locked version " +
+  "stays under the old name, and the new name gets only its bucket's default retention, if any.";
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
@@ -88,9 +91,7 @@ export async function copySelection(
   if (warnings.length > 0 && !await task.confirm(warnings)) {
     throw new Error(`Nothing was ${plan.verb}.`);
   }
-  let answer: Promise<boolean> | undefined;
-  const mayResetAcls = () => answer ??= task.confirm([ACL_RESET]);
-  const batch = { hasSeveral: objects.length > 1, mayResetAcls };
+  const batch = { hasSeveral: objects.length > 1, accepts: askingOnce(task.confirm) };
   const skipped: string[] = [];
   try {
     const isRename = plan.verb !== "copied" && plan.bucket === selection.bucket;
@@ -152,8 +153,12 @@ async function copyOne(
       return;
     }
     const source = copied ??= await openSource(from.bucket, from);
+    const isLocked = Object.keys(lockHeaders(source.headers)).length > 0;
+    if (isMove && isLocked && !await batch.accepts(LOCK_LEFT)) {
+      throw new Error("It stays where it is, with its lock.");
+    }
     const grants = keepsAcl ? await grantHeaders(bucket, from.key) : {};
-    if (grants === undefined && mayRename && !await batch.mayResetAcls()) {
+    if (grants === undefined && mayRename && !await batch.accepts(ACL_RESET)) {
       throw new Error("It stays where it is, with its ACL.");
     }
     try {

@@ -8,11 +8,11 @@ import { readConsequences } from "../../api/in_force.ts";
 import { mayHaveNullContent } from "../../api/object_details.ts";
 import { deleteAll, folderOf, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
-import { Closer, Dialog, DialogButton } from "../../parts/dialog.tsx";
+import { Closer, DialogButton } from "../../parts/dialog.tsx";
 import { formatBytes, formatMinute, formatMoment } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { linkTo } from "../../parts/route.ts";
-import { useQuestion } from "../../parts/use_question.ts";
+import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { DeleteVersionDialog } from "./delete_version_dialog.tsx";
 import { RestoreDialog } from "./history_dialogs.tsx";
 import type { ObjectProps } from "./selection.ts";
@@ -26,7 +26,7 @@ interface VersionListProps extends ObjectProps {
 export function VersionList(props: VersionListProps) {
   const { bucket, objectKey: key, may, history, shown, onChange } = props;
   const [restoring, setRestoring] = useState<Version>();
-  const [question, ask] = useQuestion<boolean>();
+  const [question, confirm] = useConfirmation("Overwrite the unversioned content?", "Overwrite");
   if (history.every(({ isLatest, isDeleted }) => isLatest && !isDeleted)) return null;
   const folder = { bucket, prefix: folderOf(key) };
   const isVersioned = history.some(({ versionId = "null" }) => versionId !== "null");
@@ -34,20 +34,10 @@ export function VersionList(props: VersionListProps) {
     const versions = await readConsequences({ action: "delete", bucket, keys: [key] })
       .catch(() => undefined);
     if (versions?.isVersioned || !await mayHaveNullContent(bucket, key)) return true;
-    return await ask((answer) => (
-      <Dialog
-        title="Overwrite the unversioned content?"
-        action="Overwrite"
-        isDanger
-        onClose={() => answer(false)}
-        onSubmit={() => answer(true)}
-      >
-        <p class="warning">
-          The restore {versions ? "overwrites" : "may overwrite"}{" "}
-          the content that was written without versioning, and keeps no version of it.
-        </p>
-      </Dialog>
-    ));
+    return await confirm([
+      `The restore ${versions ? "overwrites" : "may overwrite"} the content that was written ` +
+      "without versioning, and keeps no version of it.",
+    ]);
   };
   const restore = async (version: Version) => {
     if (version.stateId !== undefined) return setRestoring(version);

@@ -34,8 +34,9 @@ export const VERSIONING = formSetting({
         action: "Suspend",
         children: (
           <p>
-            Existing versions are kept, but what is written from now on is lost when it is replaced
-            or deleted. {document && exclusionsOf(document) &&
+            What was written with versioning is kept. Content from before that, or from now on, is
+            lost when its object is replaced, edited or deleted.{" "}
+            {document && exclusionsOf(document) &&
               `Suspending also removes the exclusion of ${exclusionsOf(document)}.`}
           </p>
         ),

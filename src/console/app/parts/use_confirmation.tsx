@@ -1,0 +1,35 @@
+/** A hook with which an action pauses until the user has accepted or declined its warnings. */
+
+import { Dialog } from "./dialog.tsx";
+import { Warnings } from "./states.tsx";
+import { useQuestion } from "./use_question.ts";
+
+/** Returns the open dialog, and a function that shows it and returns whether the user agrees. */
+export function useConfirmation(title: string, action: string) {
+  const [question, ask] = useQuestion<boolean>();
+  const confirm = (warnings: readonly string[]): Promise<boolean> =>
+    ask((answer) => (
+      // The key keeps the dialog of one question from being reused for the next.
+      <Dialog
+        key={warnings.join()}
+        {...{ title, action }}
+        isDanger
+        onClose={() => answer(false)}
+        onSubmit={() => answer(true)}
+      >
+        <Warnings texts={warnings} />
+      </Dialog>
+    ));
+  return [question, confirm] as const;
+}
+
+/** Returns a function for concurrent tasks that shows each warning once, and one at a time. */
+export function askingOnce(confirm: (warnings: readonly string[]) => Promise<boolean>) {
+  const answers = new Map<string, Promise<boolean>>();
+  return (warning: string): Promise<boolean> => {
+    const answer = answers.get(warning) ??
+      Promise.all(answers.values()).then(() => confirm([warning]));
+    answers.set(warning, answer);
+    return answer;
+  };
+}
