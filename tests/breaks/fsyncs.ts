@@ -504,6 +504,15 @@ export const FSYNCS: readonly Break[] = [
     change: ["this.#files.sync(name),", ""],
     caughtBy: [
       "faults/durability/file_store.test.ts",
+      "a version is durable although a crash left its",
+    ],
+  },
+  {
+    name: "the copy of a noncurrent version is named before it is synced",
+    file: "standalone/files/version_files.ts",
+    change: ["await this.#files.sync(copy);", ";"],
+    caughtBy: [
+      "faults/durability/file_store.test.ts",
       "a noncurrent version is durable when its successor is acknowledged",
     ],
   },

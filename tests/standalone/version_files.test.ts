@@ -108,6 +108,26 @@ Deno.test("versions: a file is not kept in a folder whose name another call has 
   await Promise.all([b, c].map((keeping) => assertRejects(() => keeping, Error, "EIO")));
 });
 
+Deno.test("versions: a failed sync does not remove a file that an earlier call has kept", async () => {
+  await using temp = await TempDir.make();
+  let isFailing = false;
+  const sync = () => isFailing ? Promise.reject(new Error("EIO")) : Promise.resolve();
+  const files = { ...diskFiles, sync };
+  const options = { dataDir: temp.path, files, clock: systemClock, random: systemRandom };
+  const tree = openFileTree(options);
+  const writer = new TreeWriter(tree);
+  writer.makeBucket("bucket");
+  writer.write("bucket", "key", new TextEncoder().encode("body"), 0);
+  const versions = new VersionFiles(tree);
+  const id = newVersionId(1, undefined, systemRandom);
+  const keep = () => versions.keep("bucket", "key", id, () => true);
+  await keep();
+  isFailing = true;
+  await assertRejects(keep, Error, "EIO");
+  await assertRejects(keep, Error, "EIO");
+  assertEquals(Deno.readTextFileSync(versions.find("bucket", "key", id).path), "body");
+});
+
 Deno.test("versions: a delete marker takes two transactions, and creates one folder", async () => {
   await using temp = await TempDir.make();
   const calls = [];

@@ -30,7 +30,7 @@ import type { CatalogSession } from "../catalog/catalog_session.ts";
 import { isVersionId } from "../../store/version_id.ts";
 import { withoutStalling } from "../../base/disk/disk.ts";
 import { look } from "../../base/disk/lookups.ts";
-import { linkFile, removeFile } from "./file_steps.ts";
+import { linkFile, removeFile, renameFile } from "./file_steps.ts";
 import { fallbackPath } from "./new_paths.ts";
 
 interface VersionFile {
@@ -43,8 +43,12 @@ interface VersionFile {
 interface VersionLink {
   /** The path of the version's file. */
   readonly name: string;
-  /** The directories to sync. */
+  /** The directories whose entries may have changed. */
   readonly changed: readonly string[];
+  /** The directories of the path, from the data directory or the bucket's own folder inwards. */
+  readonly parents: readonly string[];
+  /** Whether an earlier call or process created the file. */
+  readonly existed: boolean;
   /** The key's file, if it could not be linked and must be copied. */
   readonly source: FoundFile | undefined;
 }
@@ -53,6 +57,9 @@ export const VERSION_STEPS = [linkVersion, endVersionCopy, protectVersions, remo
 
 /** A version usually changes two directories: that of its key, and the parent. */
 const FOLDER_SYNC_CONCURRENCY = 2;
+
+/** The most directories whose syncs are remembered. A forgotten directory is synced again. */
+const KNOWN_FOLDERS_MAX = 1000;
 
 /** The properties of a file that its copy must be given. */
 interface Attributes {
@@ -66,9 +73,12 @@ export class VersionFiles {
   readonly #isStrict: boolean;
   /** The running calls of `keep`. A file counts as retained only when its call has succeeded. */
   readonly #keeping = new Map<string, Promise<void>>();
-  /** The directories that are not known to be durable, with the link that changed each last. */
-  readonly #unsynced = new Map<string, VersionLink>();
-  /** The places where `keep` has failed, and may still have left a file that is not durable. */
+  /**
+   * The directories whose sync began after their last change. Any other directory may have entries
+   * that are not durable, also from a process that crashed.
+   */
+  readonly #synced = new Map<string, { isDurable: boolean }>();
+  /** The places where `keep` has failed, and may have left directories that are not durable. */
   readonly #unfinished = new Set<string>();
 
   constructor(tree: FileTree, isStrict: boolean = true) {
@@ -96,9 +106,9 @@ export class VersionFiles {
     const isRetry = this.#unfinished.has(place);
     this.#unfinished.add(place);
     // No change of a newer version can be queued before this step.
-    const link = await this.#tree.run(bucket, linkVersion, bucket, key, id, isRetry);
+    const link = await this.#tree.run(bucket, linkVersion, bucket, key, id);
     if (link !== undefined) {
-      if (this.#isStrict) { for (const folder of link.changed) this.#unsynced.set(folder, link); }
+      for (const folder of isRetry ? link.parents : link.changed) this.#synced.delete(folder);
       const isThere = !link.source || await this.#copy(bucket, link.source, link.name, isStill);
       if (isThere && this.#isStrict) await this.#syncOrRemove(bucket, link);
     }
@@ -106,21 +116,24 @@ export class VersionFiles {
   }
 
   /**
-   * Makes a new version file durable. On failure it is removed, so that a retry recreates it.
+   * Makes a version's file durable. On failure a new file is removed, so that a retry recreates it.
+   * A file that existed stays, because a concurrent change may have committed it as a version.
    *
    * The syncs need no order, because the system may store a name before any of them. They start
    * together, so the versions of one commit group share the sync of their parent directory.
    */
   async #syncOrRemove(bucket: string, link: VersionLink): Promise<void> {
-    const { name, changed } = link;
-    // An earlier call may have created a parent directory without making it durable.
-    const parents = parentsOf(name).filter((folder) => this.#unsynced.has(folder));
-    const folders = [...new Set([...changed, ...parents])];
+    const { name, changed, parents, existed } = link;
+    if (this.#synced.size > KNOWN_FOLDERS_MAX) this.#synced.clear();
+    // A copy gets its name long after the link step, so an earlier sync does not cover `changed`.
+    const folders = parents.filter((folder) =>
+      changed.includes(folder) || this.#synced.get(folder)?.isDurable !== true
+    );
     const syncFolder = async (folder: string): Promise<void> => {
-      const last = this.#unsynced.get(folder);
+      // A link that is made during the sync removes this state from the map.
+      const state = this.#synced.getOrInsert(folder, { isDurable: false });
       await this.#tree.folderSyncs.sync(folder);
-      // The sync may have missed a link that was made meanwhile.
-      if (this.#unsynced.get(folder) === last) this.#unsynced.delete(folder);
+      state.isDurable = true;
     };
     try {
       await allSettled([
@@ -128,8 +141,8 @@ export class VersionFiles {
         eachLimited(folders, FOLDER_SYNC_CONCURRENCY, syncFolder),
       ]);
     } catch (error) {
-      for (const folder of folders) this.#unsynced.set(folder, link);
-      await this.#tree.run(bucket, removeFile, name);
+      for (const folder of folders) this.#synced.delete(folder);
+      if (!existed) await this.#tree.run(bucket, removeFile, name);
       throw error;
     }
   }
@@ -159,9 +172,11 @@ export class VersionFiles {
     const temp = temps.newName(bucket);
     const copy = temps.path(temp);
     try {
-      const attributes = await this.#copyFile(source, copy);
+      await this.#tree.run(bucket, endVersionCopy, await this.#copyFile(source, copy), copy);
+      // A power cut must not leave a partial copy under the name, which a later call would accept.
+      if (this.#isStrict) await this.#files.sync(copy);
       if (!isStill()) return false;
-      await this.#tree.run(bucket, endVersionCopy, attributes, copy, name);
+      await this.#tree.run(bucket, renameFile, copy, name);
       return true;
     } finally {
       await temps.discard([temp]); // This does nothing after a successful rename.
@@ -278,7 +293,7 @@ export class VersionFiles {
     const temp = temps.newName(bucket) + RESTORED;
     await temps.create(temp, this.#isStrict, async (path) => {
       if (await this.#tree.run(bucket, linkFile, found.path, path, found.stat.size)) return;
-      await this.#tree.run(bucket, endVersionCopy, await this.#copyFile(found, path), path, path);
+      await this.#tree.run(bucket, endVersionCopy, await this.#copyFile(found, path), path);
     });
     return temp;
   }
@@ -293,7 +308,7 @@ export class VersionFiles {
     const temp = temps.newName(bucket) + RESTORED;
     try {
       await temps.create(temp, this.#isStrict, async (path) => {
-        await this.#tree.run(bucket, endVersionCopy, await this.#copyFile(found, path), path, path);
+        await this.#tree.run(bucket, endVersionCopy, await this.#copyFile(found, path), path);
       });
     } catch (error) {
       if (isMissing(error)) return undefined;
@@ -346,41 +361,38 @@ export class VersionFiles {
 }
 
 /**
- * Links the key's file to the place of a version. Returns undefined if the key has no file, or if
- * the version has one already and this is no retry.
+ * Links the key's file to the place of a version, unless the version has a file already. Returns
+ * undefined if the key has no file.
  */
 function linkVersion(
   tree: FileTree,
   bucket: string,
   key: string,
   id: string,
-  isRetry: boolean,
 ): VersionLink | undefined {
   const found = tree.findFile(bucket, key);
   if (found === undefined) return undefined;
   const versions = new VersionFiles(tree);
   // If a failing disk hides the version's file, the version only gets the same bytes again.
   const kept = versions.find(bucket, key, id, true);
-  if (kept !== undefined && !isRetry) return undefined;
   const { name, changed } = kept
-    ? { name: kept.path, changed: [] }
+    ? { name: kept.path, changed: [parentOf(kept.path)] }
     : versions.makePlace(bucket, key, id);
-  const top = parentOf(kept?.root ?? rootsOf(tree, bucket)[0]);
-  const all = isRetry ? parentsOf(name).filter((folder) => isWithin(top, folder)) : [];
-  const isLinked = kept !== undefined || tree.files.link(found.path, name);
-  return { name, changed: [...changed, ...all], source: isLinked ? undefined : found };
+  const top = isWithin(tree.bucketPath(bucket), name) ? tree.bucketPath(bucket) : tree.dataDir;
+  const parents = parentsOf(name).filter((folder) => isWithin(top, folder));
+  const existed = kept !== undefined;
+  const isLinked = existed || tree.files.link(found.path, name);
+  return { name, changed, parents, existed, source: isLinked ? undefined : found };
 }
 
-/** Gives a copy the time and the access of its source, and then the path `name`. */
+/** Gives a copy the time and the access of its source. */
 function endVersionCopy(
   { files }: FileTree,
   { mtimeMs, access }: Attributes,
   copy: string,
-  name: string,
 ): void {
   ifOwner(() => files.setMtime(copy, mtimeMs));
   applyAccess(files, copy, access);
-  if (name !== copy) files.rename(copy, name);
 }
 
 function protectVersions({ files }: FileTree, path: string): void {

@@ -109,7 +109,29 @@ Deno.test("a noncurrent version is durable when its successor is acknowledged", 
   await world.store.updateBucket(BUCKET, { versioning: "Enabled" });
   for (const content of ["first", "second"]) await put(world.store, "a", content);
   world.disk.assertDurable(`${world.dataDir}/.versions`);
+  assertEquals(world.disk.torn.filter((path) => path.includes("/.versions/")), []);
 });
+
+const LEFTOVERS = {
+  "file": (source, path) => Deno.linkSync(source, path),
+  "copy": (source, path) => Deno.copyFileSync(source, path),
+  "folder": () => {},
+};
+
+for (const [name, leave] of Object.entries(LEFTOVERS)) {
+  Deno.test(`a version is durable although a crash left its ${name} behind`, async () => {
+    await using world = await openStore();
+    const { disk, dataDir, store, folder } = world;
+    await store.updateBucket(BUCKET, { versioning: "Enabled" });
+    const { versionId } = await put(store, "x/a", "first");
+    await world.settle();
+    const place = `${dataDir}/.versions/${BUCKET}/x/%~=a`;
+    Deno.mkdirSync(place, { recursive: true });
+    leave(`${folder}/x/a`, `${place}/${versionId}`);
+    await put(store, "x/a", "second");
+    disk.assertDurable(`${place}/${versionId}`);
+  });
+}
 
 Deno.test("a file that the journal cannot sync does not become a noncurrent version", async () => {
   let isFailing = true;
