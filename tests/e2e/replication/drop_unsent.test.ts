@@ -3,6 +3,7 @@
 import * as s3 from "@aws-sdk/client-s3";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { statfsSync } from "node:fs";
+import { eachLimited } from "../../../src/base/async/concurrency.ts";
 import { ObjectClient } from "../../support/clients/object_client.ts";
 import { HomeLine } from "../../support/copies/home_line.ts";
 import { openRemote, startZs3 } from "../../support/copies/remote_targets.ts";
@@ -147,6 +148,20 @@ Deno.test("a recorder spares locked files and the file in flight, and drops none
   const before = [await box.keys(), await box.dropped()];
   assertEquals(await box.put("m", 900 * KiB), FULL);
   assertEquals([await box.keys(), await box.dropped()], before);
+});
+
+Deno.test("a recorder with a long backlog drops by arrival, and its queue does not grow", async () => {
+  await using box = await openRecorder();
+  const name = (at: number) => String(9999 - at);
+  await box.cutLine(name(0), KiB);
+  await box.record([1, 2, 3, 4].map(name), KiB);
+  const rest = Array.from({ length: 1019 }, (_, at) => name(at + 5));
+  await eachLimited(rest, 32, (key) => box.record([key], KiB));
+  await box.record("abcd", KiB);
+  const exists = async (at: number) => await box.client.get("rec", name(at)) !== "NoSuchKey";
+  assertEquals([await exists(3), await exists(4), await box.dropped()], [false, true, 4]);
+  const { stdout } = await runProgram(["status", "--json", box.port()]);
+  assertEquals(JSON.parse(stdout).replication[0].backlog, 1024);
 });
 
 const ignore = !await isMountable("tmpfs");
