@@ -23,6 +23,7 @@ const SERVERS = [
   { name: "node", title: "Cluster node", flags: SMALL, limitMib: 256, start: "cluster" },
   { name: "default", title: "Default node", flags: [], limitMib: 512, start: "cluster" },
 ] as const;
+const PUBLISHED = ["upload", "download", "fast", "slow"];
 const ENCRYPTION = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" +
   "<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>" +
   "</ServerSideEncryptionConfiguration>";
@@ -31,7 +32,7 @@ export const benchmark: Benchmark = {
   // `cgroup` is a directory of the memory controller, in which the run creates its groups.
   flags: {
     ...BUILD_FLAGS,
-    only: "",
+    only: PUBLISHED.join("|"),
     servers: SERVERS.map(({ name }) => name).join(),
     rounds: 1,
     cgroup: "",
@@ -75,7 +76,9 @@ function peakTable(results: Results): string {
     medianOf(results, "zs3", `${server}: ${load}`, "peakMb").toFixed(0);
   return markdownTable([
     ["Peak memory in MB", ...SERVERS.map(({ title }) => title)],
-    ...LOADS.map((load) => [load.title, ...SERVERS.map(({ name }) => peakOf(name, load.name))]),
+    ...LOADS.filter(({ name }) => PUBLISHED.includes(name)).map((
+      load,
+    ) => [load.title, ...SERVERS.map(({ name }) => peakOf(name, load.name))]),
     ["The limit", ...SERVERS.map(({ limitMib }) => (limitMib * MiB / 1e6).toFixed(0))],
   ]);
 }

@@ -96,7 +96,7 @@ MiB.
 
 A slow download takes about 250 KiB, most of it in Deno's buffers, whether or not the object is
 encrypted or in a cluster. Only \`--max-requests\` limits their number, so under a memory limit, allow
-about two requests for each MiB of it.
+about three requests for every 2 MiB of it.
 
 While much memory is in use, listings, copies and the extraction of archives wait for their turn.
 Unread responses then wait in encrypted files in the data directory, and an event stream that has
