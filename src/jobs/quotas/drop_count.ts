@@ -66,42 +66,31 @@ export class DropCount {
   }
 
   /**
-   * Counts the objects, and then runs `remove`, so that no crash can hide a loss. The count is
-   * taken back if `remove` resolves to false, or if it fails and `areKept` confirms that it had no
-   * effect. Calls must not overlap with each other or `save`.
+   * Counts the objects, and then runs `remove`, so that no crash can hide a loss. If `remove`
+   * resolves to false, or if it fails and `areKept` confirms that it had no effect, only the objects
+   * that it has reported stay counted. Calls must not overlap with each other or `save`.
    */
   async add(
     objects: readonly ObjectInfo[],
-    remove: () => Promise<boolean>,
+    remove: (onRemoved: (object: ObjectInfo) => void) => Promise<boolean>,
     areKept: () => Promise<boolean>,
   ): Promise<boolean> {
     const { timers } = this.#options;
     const before = this.#drops;
     const series = this.isRecent ? before.latest : undefined;
-    const bytes = objects.reduce((sum, { size }) => sum + size, 0);
-    const times = objects.map(({ modifiedMs }) => modifiedMs);
-    this.#drops = {
-      objects: before.objects + objects.length,
-      bytes: before.bytes + bytes,
-      latest: {
-        objects: (series?.objects ?? 0) + objects.length,
-        bytes: (series?.bytes ?? 0) + bytes,
-        fromMs: times.reduce((a, b) => Math.min(a, b), series?.fromMs ?? Infinity),
-        toMs: times.reduce((a, b) => Math.max(a, b), series?.toMs ?? -Infinity),
-        droppedMs: timers.now(),
-      },
-    };
+    this.#drops = withDropped(before, series, objects, timers.now());
     await this.save();
+    const removed: ObjectInfo[] = [];
     let isRemoved = false;
     try {
-      return isRemoved = await remove();
+      return isRemoved = await remove((object) => removed.push(object));
     } catch (error) {
       // A deletion can fail after its commit, and the journal then completes it later.
       isRemoved = !await areKept().catch(() => false);
       throw error;
     } finally {
-      if (isRemoved) this.#endMs = timers.elapsed() + SERIES_GAP_MS;
-      else this.#drops = before;
+      if (!isRemoved) this.#drops = withDropped(before, series, removed, timers.now());
+      if (this.#drops !== before) this.#endMs = timers.elapsed() + SERIES_GAP_MS;
       await this.save();
     }
   }
@@ -124,4 +113,27 @@ export class DropCount {
       this.#isFailing = true;
     }
   }
+}
+
+/** Adds the objects to the totals and to `series`, or to a new series if that is undefined. */
+function withDropped(
+  before: Drops,
+  series: DropSeries | undefined,
+  objects: readonly ObjectInfo[],
+  nowMs: number,
+): Drops {
+  if (objects.length === 0) return before;
+  const bytes = objects.reduce((sum, { size }) => sum + size, 0);
+  const times = objects.map(({ modifiedMs }) => modifiedMs);
+  return {
+    objects: before.objects + objects.length,
+    bytes: before.bytes + bytes,
+    latest: {
+      objects: (series?.objects ?? 0) + objects.length,
+      bytes: (series?.bytes ?? 0) + bytes,
+      fromMs: times.reduce((a, b) => Math.min(a, b), series?.fromMs ?? Infinity),
+      toMs: times.reduce((a, b) => Math.max(a, b), series?.toMs ?? -Infinity),
+      droppedMs: nowMs,
+    },
+  };
 }

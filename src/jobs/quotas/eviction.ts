@@ -11,7 +11,12 @@ import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { findObject } from "../../store/find_object.ts";
-import type { Cause, ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
+import type {
+  Cause,
+  ListedVersionEntry,
+  ObjectInfo,
+  ObjectStore,
+} from "../../store/object_store.ts";
 import { findQuota, type Quota } from "../../store/quota.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { BEING_COPIED, COPY_CHECK_BATCH, type CopyChecks } from "../copy_check.ts";
@@ -77,6 +82,12 @@ export interface Candidate {
   readonly use: Use;
   /** All versions of the key, newest first. */
   readonly versions: readonly [ListedVersionEntry, ...ListedVersionEntry[]];
+}
+
+interface RemovalOptions {
+  readonly goal?: Goal;
+  /** Called for each deleted version, because a removal can end between two versions of a key. */
+  readonly onRemoved?: (object: ObjectInfo) => void;
 }
 
 /** A key that must be kept for now: for the sake of replication, after an error, or for a lock. */
@@ -240,7 +251,7 @@ export class Eviction {
           return;
         }
         bytes -= use.bytes;
-        await this.remove(candidate, CAUSE, goal).catch((error) => {
+        await this.remove(candidate, CAUSE, { goal }).catch((error) => {
           kept.set(use, isKeptError(error) ? { use } : { use, error });
         });
       }));
@@ -251,7 +262,11 @@ export class Eviction {
    * Deletes a key's versions oldest first, so that a noncurrent version never becomes current.
    * Returns false if the key was used in the meantime.
    */
-  async remove({ use, versions }: Candidate, cause = CAUSE, goal?: Goal): Promise<boolean> {
+  async remove(
+    { use, versions }: Candidate,
+    cause = CAUSE,
+    { goal, onRemoved }: RemovalOptions = {},
+  ): Promise<boolean> {
     const { store, bucket, table, clock } = this.#options;
     const ifCurrent = infoOf(versions[0]);
     const isUsed = () => (table.find(use.key)?.position ?? use.position) > use.position;
@@ -262,7 +277,9 @@ export class Eviction {
         (versionId ?? NULL_VERSION) === NULL_VERSION;
       const condition = { ifCurrent, ...(isReplaceable && { ifMatch: version.object.etag }) };
       await store.delete({ bucket, key, versionId }, condition, cause);
-      if (version.kind === "marker" || cause.isUnsent) continue;
+      if (version.kind === "marker") continue;
+      onRemoved?.(version.object);
+      if (cause.isUnsent) continue;
       if (goal?.expiresBeforeMs !== undefined) this.counts.expiredObjects++;
       else this.#countEvicted(version.object.size, Math.max(0, clock.now() - use.usedMs));
     }

@@ -112,7 +112,8 @@ export class Recorder {
   async #drop(unsent: Removable): Promise<boolean> {
     if (isInFlight(unsent)) return false;
     const { eviction } = this.#options;
-    const remove = () => this.#remove(() => eviction.remove(unsent, DROP_CAUSE));
+    const remove = (onRemoved: (object: ObjectInfo) => void) =>
+      this.#remove(() => eviction.remove(unsent, DROP_CAUSE, { onRemoved }));
     const areKept = async () => (await eviction.confirm([unsent.use])).length > 0;
     const isDropped = await this.count.add(objectsOf(unsent), remove, areKept);
     if (isDropped) await unsent.check?.forget(unsent.use.key);
