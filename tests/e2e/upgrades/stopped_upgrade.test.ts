@@ -44,6 +44,15 @@ for (const release of RELEASES) {
         await assertRejects(() => cluster.start(2, main), Error, REFUSAL);
       } else if (kind === "PostgreSQL" && !releasesSince("0.9.0").includes(release)) {
         await assertRejects(() => cluster.start(2, main), Error, "a later version of zs3");
+      } else if (kind === "PostgreSQL") {
+        await cluster.start(2, main);
+        const isReported = async () =>
+          /different versions/.test((await cluster.status(0)).problems);
+        await until(isReported, "the problem of the different versions");
+        await cluster.stop(1);
+        await assertRejects(() => cluster.start(1), Error, REFUSAL);
+        await cluster.stop(2);
+        await cluster.start(1);
       }
       await cluster.start(2);
       await assertHealthy(cluster);
