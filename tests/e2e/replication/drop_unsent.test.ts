@@ -143,8 +143,8 @@ Deno.test("a recorder spares locked files and the file in flight, and drops none
   line.conditions.bytesPerSecond = Infinity;
   await until(async () => (await box.copies()).includes("a"), "the spared file");
 
-  line.conditions.isDown = true;
-  await box.record("ijkl");
+  await box.cutLine("i");
+  await box.record("jkl");
   const before = [await box.keys(), await box.dropped()];
   assertEquals(await box.put("m", 900 * KiB), FULL);
   assertEquals([await box.keys(), await box.dropped()], before);
