@@ -177,6 +177,32 @@ test("during an outage, a clock that went back does not keep copied objects", as
   assertEquals(await jobs.keys(), ["c", "d", "e", "f"]);
 });
 
+test("after a clock that was ahead, a peer whose queue lags keeps unsent objects", async () => {
+  await using cluster = await openMemoryCluster(3);
+  const [one, two] = cluster.nodes.map(({ store }) => store);
+  await one.createBucket(bucket, { owner: undefined, acl: "private" });
+  {
+    const timers = { ...FAST, now: () => Date.now() + 400 * DAY_MS };
+    await using ahead = await openJobs(one, { isAlone: false, timers });
+    await ahead.job.targets.add(bucket, specOf());
+    await ahead.put("sent");
+    await ahead.settle();
+  }
+  await using owner = await openJobs(one, { isAlone: false, timers: { ...FAST, now: Date.now } });
+  await using other = await openJobs(two, { isAlone: false, isOwn: () => false });
+  const [place] = await owner.job.targets.list(bucket);
+  await owner.job.refresh();
+  await until(
+    async () => (await loadProgress(two, bucket, place)).syncedMs < Date.now(),
+    "a progress that has followed the clock",
+  );
+  await target.inject({ fault: "ServiceUnavailable" });
+  await owner.put("unsent");
+  two.index.listEvents = () => Promise.resolve([]); // This peer has not received the entry yet.
+  await other.expire();
+  assertEquals(await other.keys(), ["unsent"]);
+});
+
 test("objects that predate the rule, or that a full queue missed, survive a restart", async () => {
   await using local = await openLocalBucket();
   {

@@ -37,7 +37,7 @@ export const REPLICATION_LARGE_BYTES_MIN = 1 * MiB;
 /** The rest after a sweep for each key that waits for a search, which every sweep reads again. */
 const WAITING_KEY_REST_MS = 0.05;
 /** A change that lies further in the future was dated by a wrong clock. */
-const CLOCK_SKEW_MS_MAX = 3_600_000;
+export const CLOCK_SKEW_MS_MAX = 3_600_000;
 
 export interface QueueDrainOptions extends TargetContext {
   readonly copier: KeyCopier;

@@ -21,6 +21,7 @@ import { isServerDown, RemoteError } from "../../remote/remote_error.ts";
 import type { BucketTarget, Destination } from "../targets/destination.ts";
 import { readVersions, toLocalKey } from "../format/local_keys.ts";
 import { failureOf } from "../sync/lost_copies.ts";
+import { CLOCK_SKEW_MS_MAX } from "../sync/queue_drain.ts";
 import { QueueSearch } from "./queue_search.ts";
 import {
   addFailures,
@@ -125,7 +126,7 @@ class TargetCheck implements AsyncDisposable {
   }
 
   async findHold(info: ObjectInfo): Promise<string | undefined> {
-    const { store, bucket, target, isDown } = this.#options;
+    const { store, bucket, target, isDown, timers } = this.#options;
     // An existing copy is not enough for these keys, because the pending change may be a deletion.
     if (await this.queue.has(info.key)) return isDown ? NOT_COPIED : BEING_COPIED;
     // A failure is stored before its entry leaves the queue, so the whole queue is read first.
@@ -138,8 +139,7 @@ class TargetCheck implements AsyncDisposable {
       if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
       // A target that refuses the credentials or has lost its bucket may have lost the copies.
       if (!isServerDown(error)) return "its replication target refuses requests";
-      // The key is not queued, so a step back of the clock does not make it unsent again.
-      const syncedMs = Math.max(progress.syncedMs, progress.formerSyncedMs ?? 0);
+      const syncedMs = findSyncedMs(info, progress, timers.now());
       return isSent(info, target, { ...progress, syncedMs }) ? undefined : NOT_COPIED;
     }
     try {
@@ -198,4 +198,18 @@ class TargetCheck implements AsyncDisposable {
     }
     return NOT_COPIED;
   }
+}
+
+/**
+ * Returns the time up to which the queue is known to have passed this object. `formerSyncedMs`
+ * covers only dates that are still in the future. An earlier date may have been given after the
+ * clock went back, to a write whose entry has not reached this peer's queue yet.
+ */
+function findSyncedMs(
+  { modifiedMs, arrivedMs = modifiedMs }: ObjectInfo,
+  { syncedMs, formerSyncedMs = 0 }: Progress,
+  nowMs: number,
+): number {
+  const predatesStep = Math.min(modifiedMs, arrivedMs) > nowMs + CLOCK_SKEW_MS_MAX;
+  return predatesStep ? Math.max(syncedMs, formerSyncedMs) : syncedMs;
 }
