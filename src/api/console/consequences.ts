@@ -17,6 +17,7 @@ import { isLocked } from "../../store/rules/object_lock.ts";
 import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
 import { mayExcludeFromVersioning } from "../../store/rules/versioning_exclusions.ts";
 import { Store } from "../../store/store.ts";
+import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import { type AdminRequest, readCommandBody, requireAdmin } from "../admin/admin_request.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import type { Fields } from "../protocol/json_fields.ts";
@@ -36,7 +37,7 @@ export type PlannedAction =
     /** `rules` is a lifecycle configuration. */
     | { readonly action: "expire"; readonly rules: string }
     /** A key that ends in a slash, or is empty, stands for everything below it. */
-    | { readonly action: "delete"; readonly keys: readonly string[] }
+    | { readonly action: "delete" | "overwrite"; readonly keys: readonly string[] }
   );
 
 export interface Consequences {
@@ -48,6 +49,8 @@ export interface Consequences {
   readonly newestMs?: number;
   /** Whether versioning keeps everything that is deleted. */
   readonly isVersioned?: boolean;
+  /** The number of noncurrent versions that are lost. It is absent if no write can lose one. */
+  readonly lostVersions?: number;
 }
 
 interface Asking extends AuthorizationContext {
@@ -62,6 +65,8 @@ type Preview = (
 ) => Promise<Announcement & Omit<Consequences, "approval">>;
 
 const LATEST_DATE_MS = Date.parse("9999-12-31");
+/** The size of a list page for the versions of one key, which keeps other keys mostly unread. */
+const KEY_PAGE = 16;
 
 const PREVIEWS = new Map<string | undefined, Preview>([
   ["deleteBucket", previewBucketDeletion],
@@ -70,6 +75,7 @@ const PREVIEWS = new Map<string | undefined, Preview>([
   ["evict", previewEviction],
   ["expire", previewExpiry],
   ["delete", previewDeletion],
+  ["overwrite", previewOverwriting],
 ]);
 
 /** Throws the error with which the action would fail. */
@@ -211,12 +217,48 @@ async function previewExpiry(asking: Asking, bucket: BucketInfo, fields: Fields)
 async function previewDeletion(asking: Asking, bucket: BucketInfo, fields: Fields) {
   const actions = ["GetBucketVersioning"];
   await requireAccess(asking, { need: "inspect", actions, bucket: bucket.name });
-  const isExcluded = [fields.take("keys") ?? ""].flat().map(String)
-    .some((key) => mayExcludeFromVersioning(bucket, key, key === "" || key.endsWith("/")));
+  const isExcluded = keysOf(fields)
+    .some((key) => mayExcludeFromVersioning(bucket, key, isFolder(key)));
   return {
     effects: isExcluded ? ["Versioning excludes some or all of these files."] : [],
     isVersioned: bucket.versioning === "Enabled" && !isExcluded,
   };
+}
+
+/**
+ * Counts the noncurrent versions "null" that a write or a deletion of the keys destroys. It needs no
+ * right to list, and reveals nothing about a key that the caller may not change.
+ */
+async function previewOverwriting(asking: Asking, bucket: BucketInfo, fields: Fields) {
+  const { name, versioning, settings } = bucket;
+  const isSuspended = versioning === "Suspended";
+  const mayChange = async (key: string) =>
+    await hasAccess(asking, { need: "write", actions: ["PutObject"], bucket: name, key }) ||
+    await hasAccess(asking, { need: "write", actions: ["DeleteObject"], bucket: name, key });
+  const lost = new Set<string>();
+  for (const prefix of keysOf(fields)) {
+    if (!await mayChange(prefix)) continue;
+    if (!isSuspended && settings?.versioningExclusions === undefined) return { effects: [] };
+    const query = { prefix, skipsHashing: true, ...(!isFolder(prefix) && { limit: KEY_PAGE }) };
+    for await (const [current, ...rest] of allVersions(asking.services.store, name, query)) {
+      const key = current === undefined ? prefix : infoOf(current).key;
+      // An action on a folder skips the objects that are already deleted.
+      const isLost = (isFolder(prefix) ? current?.kind === "object" : key === prefix) &&
+        (isSuspended || mayExcludeFromVersioning(bucket, key, false)) &&
+        rest.some((it) => it.kind === "object" && versionIdOf(it.object) === NULL_VERSION);
+      if (isLost && await mayChange(key)) lost.add(key);
+      if (!isFolder(prefix)) break;
+    }
+  }
+  return { effects: [], lostVersions: lost.size };
+}
+
+function keysOf(fields: Fields): string[] {
+  return [fields.take("keys") ?? ""].flat().map(String);
+}
+
+function isFolder(key: string): boolean {
+  return key === "" || key.endsWith("/");
 }
 
 function listingOf(bucket: string): Access {
@@ -224,9 +266,13 @@ function listingOf(bucket: string): Access {
 }
 
 /** Gives each check its own budget, as if it were a request of its own. */
-async function requireAccess(asking: Asking, access: Access): Promise<void> {
+async function hasAccess(asking: Asking, access: Access): Promise<boolean> {
   const request = { ...asking.request, effort: { left: LIMITS.policyStepsMax } };
-  if (await isAllowed({ ...asking, request }, access)) return;
+  return await isAllowed({ ...asking, request }, access);
+}
+
+async function requireAccess(asking: Asking, access: Access): Promise<void> {
+  if (await hasAccess(asking, access)) return;
   const place = [access.bucket, access.key].filter(Boolean).join("/");
   throw accessDenied(`You lack the permission s3:${access.actions.join()} for ${place}.`);
 }

@@ -73,3 +73,32 @@ Deno.test("writes to a busy bucket do not prevent eviction or a lower limit", as
   assertEquals(await evictAfter(70, "mnopqrstuvwxyz"), 200);
   assertStringIncludes((await send("GET", "/docs?quota")).text, "<StorageQuota>70<");
 });
+
+for (
+  const [name, setting] of Object.entries({
+    "suspended versioning": "<Status>Suspended</Status>",
+    "an exclusion":
+      "<Status>Enabled</Status><ExcludedPrefixes><Prefix>dir/</Prefix></ExcludedPrefixes>",
+  })
+) {
+  Deno.test(`the announced versions are those that a write destroys under ${name}`, async () => {
+    const { send, ask, put } = await openBucket();
+    const configure = (xml) =>
+      send("PUT", "/docs?versioning", {
+        body: `<VersioningConfiguration>${xml}</VersioningConfiguration>`,
+      });
+    const count = async (keys, who = "admin") =>
+      (await ask({ action: "overwrite", keys }, who)).lostVersions;
+    for (const key of ["dir/current", "dir/hidden"]) await put(key);
+    await configure("<Status>Enabled</Status>");
+    for (const key of ["dir/hidden", "dir/new"]) await put(key);
+    assertEquals([await count(["dir/"]), await count(["dir/"], "alice")], [undefined, 0]);
+    await configure(setting);
+    assertEquals(await count(["dir/", "dir/hidden"]), 1);
+    assertEquals(await count(["dir/current", "dir/hid", "dir/new"]), 0);
+    assertEquals(await count(["dir/", "dir/hidden"], "alice"), 0);
+    await put("dir/hidden");
+    const { text } = await send("GET", "/docs?versions&prefix=dir/hidden");
+    assertEquals([texts(text, "Key").length, await count(["dir/"])], [2, 0]);
+  });
+}

@@ -68,6 +68,12 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
     await submit();
     await visit.sees("Keys that start with <b>, with deletions");
     await press("Remove the rule: Keys that start with logs/, without deletions");
+    await visit.sees("Remove the rule?");
+    const { text } = await admin.s3("GET", "/photos?replication");
+    await admin.s3("PUT", "/photos?replication", text.replace("logs/", "logs/vital/"));
+    await press("Remove");
+    await visit.sees("This was changed elsewhere in the meantime");
+    assertEquals((await listTargets())[0].rules.length, 2);
     await press("Remove");
     await visit.seesNo("Keys that start with logs/");
     const [{ rules, bytesPerSecond }] = await listTargets();

@@ -201,5 +201,9 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
       await sees(warning);
     }
     await sees("1 file will be permanently deleted.");
+    await server.must("PUT", "/camera/late.mp4", "a");
+    await press("Clear cache");
+    await sees("2 files will be permanently deleted.");
+    await server.must("HEAD", "/camera/late.mp4");
   });
 }

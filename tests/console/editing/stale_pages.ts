@@ -54,14 +54,21 @@ const SETTINGS = {
   ],
 };
 
+const versioningOf = (status) =>
+  `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`;
+
+const upload = ({ page }, name) =>
+  page.$eval('input[aria-label="Files"]', (input, name) => {
+    const data = new DataTransfer();
+    data.items.add(new File(["uploaded"], name));
+    input.files = data.files;
+    input.dispatchEvent(new Event("change"));
+  }, name);
+
 /** Stores the version "oldest" of a key, and then suspends versioning. */
 async function suspendAfter(server, bucket, key) {
   const setVersioning = (status) =>
-    server.must(
-      "PUT",
-      `/${bucket}?versioning`,
-      `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
-    );
+    server.must("PUT", `/${bucket}?versioning`, versioningOf(status));
   await setVersioning("Enabled");
   await server.must("PUT", `/${bucket}/${key}`, "oldest");
   await setVersioning("Suspended");
@@ -69,7 +76,7 @@ async function suspendAfter(server, bucket, key) {
 
 /** Needs a server without a copy, whose past would add states to the list of versions. */
 export async function testSuspendedRestores(step, user): Promise<void> {
-  const { server, press, sees, seesDialogs } = user;
+  const { server, press, fill, sees, seesDialogs } = user;
 
   await step("a stale Restore does not delete what has replaced a delete marker", async () => {
     await server.must("PUT", "/paused");
@@ -100,6 +107,83 @@ export async function testSuspendedRestores(step, user): Promise<void> {
     await press("Restore");
     await sees("Object restored");
     assertEquals(await user.read("/paused/a.txt"), "oldest");
+  });
+
+  const LOSS = "This permanently deletes 1 noncurrent version";
+  /** Stores a key whose version "null" is noncurrent, in a bucket with suspended versioning. */
+  const hideNull = async (key) => {
+    await server.must("PUT", `/paused/${key}`, "first");
+    await suspendAfter(server, "paused", key);
+  };
+  const declineLoss = async (key, button = "Cancel") => {
+    await sees(LOSS);
+    await press(button);
+    await seesDialogs(button === "Cancel" ? 1 : 0);
+    assertEquals(await user.read(`/paused/${key}?versionId=null`), "first");
+  };
+
+  await step("an edit, a move and a deletion ask before they destroy a version", async () => {
+    await hideNull("dir/b.txt");
+    await user.open("objects/paused/dir/?key=dir/b.txt", "Tags");
+    await press("Edit metadata");
+    await fill("Value 1", "text/x-new");
+    await press("Save");
+    await declineLoss("dir/b.txt");
+    await user.open("objects/paused/", "dir");
+    await user.select("dir/");
+    await press("Rename");
+    await fill("New name", "other");
+    await press("Rename");
+    await declineLoss("dir/b.txt");
+    await press("Cancel", "Delete");
+    await seesDialogs(1);
+    await press("Delete");
+    await declineLoss("dir/b.txt");
+    await press("Delete", "Continue");
+    await seesDialogs(0);
+    assertEquals((await server.must("GET", "/paused?prefix=dir/")).text.includes("b.txt"), false);
+  });
+
+  await step("an upload asks before it destroys the version of a deleted object", async () => {
+    await hideNull("c.txt");
+    const setStatus = (status) => server.must("PUT", "/paused?versioning", versioningOf(status));
+    await setStatus("Enabled");
+    await server.must("DELETE", "/paused/c.txt");
+    await setStatus("Suspended");
+    await user.open("objects/paused/", "a.txt");
+    await upload(user, "c.txt");
+    await declineLoss("c.txt", "Skip");
+    await upload(user, "c.txt");
+    await press("Replace");
+    await user.select("c.txt");
+    assertEquals(await user.read("/paused/c.txt"), "uploaded");
+  });
+
+  await step("Replace asks again if versioning has ended since it promised a version", async () => {
+    await server.must("PUT", "/paused?versioning", versioningOf("Enabled"));
+    await upload(user, "c.txt");
+    await sees("a replaced object can be restored");
+    await server.must("PUT", "/paused?versioning", versioningOf("Suspended"));
+    await press("Replace");
+    await sees("replacing can be permanent");
+    await press("Skip");
+    // The browser would ask before it reloads a page with an unfinished upload.
+    await user.page.waitForFunction(() =>
+      dispatchEvent(new Event("beforeunload", { cancelable: true }))
+    );
+  });
+
+  await step("Restore asks before it makes a public object private", async () => {
+    await server.must("PUT", "/paused?versioning", versioningOf("Enabled"));
+    await server.must("PUT", "/paused/d.txt", "old");
+    await server.must("PUT", "/paused/d.txt", "new", { "x-amz-acl": "public-read" });
+    await user.open("objects/paused/?key=d.txt", "Versions");
+    await press("Restore");
+    await sees("The restored version gets a private ACL");
+    assertEquals(await user.anonymous("GET", "/paused/d.txt"), 200);
+    await press("Overwrite");
+    await sees("Version restored");
+    assertEquals(await user.anonymous("GET", "/paused/d.txt"), 403);
   });
 }
 
@@ -259,6 +343,46 @@ export async function testStalePages(step, user): Promise<void> {
     assertEquals(await user.read("/pasts/work/late.txt"), "late");
     await press("Restore");
     await sees("0 files restored, 1 newer object deleted");
+  });
+
+  await step("a stale restore replaces no object that it has not shown", async () => {
+    await user.open(`objects/pasts/work/?at=${new Date().toISOString()}`, "a.txt");
+    await press("Restore this folder");
+    await sees("and replaces 0.");
+    await server.must("PUT", "/pasts/work/a.txt", "edited");
+    await untilCopied(server);
+    await press("Restore");
+    await sees(STALE);
+    await sees("and replaces 1.");
+    assertEquals(await user.read("/pasts/work/a.txt"), "edited");
+  });
+
+  await step("Delete spares content that was replaced after it was listed", async () => {
+    const encrypted = { "x-amz-server-side-encryption": "AES256" };
+    for (const showsDeleted of [false, true]) {
+      await server.must("PUT", "/pasts/swap/replaced", "old");
+      await server.must("PUT", "/pasts/swap/same", "old", encrypted);
+      // The ETag of a single part has the form of a provisional one.
+      const { text } = await server.must("POST", "/pasts/swap/part?uploads");
+      const path = `/pasts/swap/part?uploadId=${/<UploadId>(.*?)</.exec(text)[1]}`;
+      const { headers } = await server.must("PUT", `${path}&partNumber=1`, "old");
+      const part = `<Part><PartNumber>1</PartNumber><ETag>${headers.get("etag")}</ETag></Part>`;
+      await server.must("POST", path, `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`);
+      await server.must("PUT", "/pasts/swap/gone", "old");
+      await untilCopied(server);
+      await server.must("DELETE", "/pasts/swap/gone");
+      await user.open("objects/pasts/swap/", "replaced");
+      if (showsDeleted) {
+        await press("Show deleted");
+        await sees("gone");
+      }
+      for (const name of ["replaced", "same", "part"]) await user.select(name);
+      await server.must("PUT", "/pasts/swap/replaced", "new");
+      await user.remove();
+      await sees("swap/replaced: It was replaced in the meantime.");
+      await sees("Deleted 2 objects");
+      assertEquals(await user.read("/pasts/swap/replaced"), "new");
+    }
   });
 
   await step("a stale dialog does not delete the content that has replaced a version", async () => {

@@ -86,3 +86,8 @@ export function findNameError(name: string): string | undefined {
   if (name.includes("..")) return "The name must not contain consecutive dots.";
   return /^\d+\.\d+\.\d+\.\d+$/.test(name) ? "The name must not be an IP address." : undefined;
 }
+
+export function requireValidName(name: string): void {
+  const fault = findNameError(name);
+  if (fault !== undefined) throw new Error(fault);
+}

@@ -2,9 +2,12 @@
 
 import { client, pathOf, type RequestHeaders } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
+import { readConsequences } from "./in_force.ts";
 import { abortUpload, beginUpload, completeUpload } from "./multipart.ts";
 import {
   datesOf,
+  grantHeaders,
+  mayHaveNullContent,
   NOT_INHERITED,
   pickHeaders,
   readHeaders,
@@ -117,6 +120,27 @@ export async function deleteSource(source: CopySource, { bucket, key }: CopyTarg
  */
 export async function restoreVersion(bucket: string, version: VersionId): Promise<void> {
   await copyObject(await openSource(bucket, version), { bucket, key: version.key });
+}
+
+/** Returns a warning for each thing that `restoreVersion` would destroy. */
+export async function findRestoreLosses(
+  bucket: string,
+  { key, versionId = "null" }: VersionId,
+): Promise<readonly string[]> {
+  const versions = await readConsequences({ action: "delete", bucket, keys: [key] })
+    .catch(() => undefined);
+  const overwrites = versionId !== "null" && !versions?.isVersioned &&
+    await mayHaveNullContent(bucket, key);
+  const grants = await grantHeaders(bucket, key).catch((error) =>
+    hasCode(error, "NoSuchKey", "MethodNotAllowed") ? {} : Promise.reject(error)
+  );
+  const content = `The restore ${versions ? "overwrites" : "may overwrite"} the content that ` +
+    "was written without versioning, and keeps no version of it.";
+  const access = `${grants ? "This object is shared by its" : "You may not read this object's"} ` +
+    "ACL. The restored version gets a private ACL, so anyone who has access only through the " +
+    "present one will lose it.";
+  const isPrivate = grants !== undefined && Object.keys(grants).length === 0;
+  return [...overwrites ? [content] : [], ...isPrivate ? [] : [access]];
 }
 
 function sourceHeaders({ bucket, key, versionId, headers }: CopySource): RequestHeaders {

@@ -2,7 +2,9 @@
 
 import type { Consequences, PlannedAction } from "../../../api/console/consequences.ts";
 import type { PublicAccessReport, PublicGrant } from "../../../api/console/public_access.ts";
+import { counted } from "../parts/format.ts";
 import { client } from "./client.ts";
+import { inBatches } from "./objects.ts";
 
 export type { Consequences, PlannedAction, PublicAccessReport, PublicGrant };
 
@@ -22,6 +24,26 @@ export function readPublicAccess(
 /** Returns whether some anonymous clients can use a grant. */
 export function isInForce({ outcome }: PublicGrant): boolean {
   return outcome === "allowed" || outcome === "conditional";
+}
+
+/**
+ * Returns a warning if writing or deleting these keys or folders destroys noncurrent versions.
+ * Returns undefined if no write in the bucket can do that.
+ */
+export async function findVersionLoss(
+  bucket: string,
+  keys: readonly string[],
+): Promise<readonly string[] | undefined> {
+  let count = 0;
+  for (const batch of inBatches(keys)) {
+    const { lostVersions } = await readConsequences({ action: "overwrite", bucket, keys: batch });
+    if (lostVersions === undefined) return undefined;
+    count += lostVersions;
+  }
+  return count === 0 ? [] : [
+    `This permanently deletes ${counted(count, "noncurrent version")} from a time without ` +
+    "versioning, because versioning is now suspended or excludes the name.",
+  ];
 }
 
 /** Throws ServerError if the action cannot finish. */

@@ -14,6 +14,10 @@ export interface Entry extends VersionId {
   readonly modified: Date | undefined;
   /** The earlier date that the object's file has kept through an upload, a copy or a restore. */
   readonly fileDate?: Date | undefined;
+  /** The ETag, which a state in a copy lacks. */
+  readonly etag?: string;
+  /** The object as S3 lists it, if this entry comes from a history. */
+  readonly present?: Entry | undefined;
   /** Whether the current version is a delete marker. */
   readonly isDeleted?: boolean;
   /** The key to which the object was moved afterwards, or "" if that key is unknown. */
@@ -60,6 +64,11 @@ export interface VersionId {
   readonly stateId?: string | undefined;
 }
 
+/** An object to delete. `condition` has the elements that the server compares with it first. */
+export interface Deletable extends VersionId {
+  readonly condition?: readonly (string | undefined)[];
+}
+
 export interface Refusal {
   readonly code: string;
   readonly key: string;
@@ -74,6 +83,8 @@ export const UNCACHED = { "response-cache-control": "no-store" };
 export const WITH_FILE_DATE = { "x-zs3-file-time": "true" };
 
 export const KEYS_PER_REQUEST = 1000;
+
+const REPLACED = "It was replaced in the meantime. Check its new content first.";
 
 export async function listObjects(order: ListOptions): Promise<EntryPage> {
   const { bucket, prefix = "", delimiter = "/", token, signal } = order;
@@ -141,6 +152,7 @@ function versionOf(element: Element): Version {
     isLatest: textOf(element, "IsLatest") === "true",
     isFolder: false,
     sizeBytes: Number(textOf(element, "Size")),
+    etag: textOf(element, "ETag").replaceAll('"', ""),
     modified: new Date(textOf(element, "LastModified")),
     fileDate: fileTime === "" ? undefined : new Date(fileTime),
     isDeleted: element.localName === "DeleteMarker",
@@ -157,16 +169,36 @@ export async function* entryPages(options: ListOptions) {
   } while (token !== undefined);
 }
 
+/**
+ * Returns a deletion that the server refuses if the object is missing. With an entry's ETag, it also
+ * refuses if the content has been replaced.
+ */
+export function ifUnchanged(entry: Entry): Deletable {
+  const { key, etag, sizeBytes, modified } = entry.present ?? entry;
+  // A large file that was added by hand has such an ETag only until the server has hashed it.
+  const condition = etag?.endsWith("-1")
+    ? [leaf("Size", sizeBytes), leaf("LastModifiedTime", modified?.toUTCString())]
+    : [leaf("ETag", etag || "*")];
+  return { key, condition };
+}
+
+/** Splits a list into parts that each fit into one request. */
+export function* inBatches<Item>(items: readonly Item[]): Generator<readonly Item[]> {
+  for (let at = 0; at < items.length; at += KEYS_PER_REQUEST) {
+    yield items.slice(at, at + KEYS_PER_REQUEST);
+  }
+}
+
 /** Deletes objects in batches. Returns those that the server refused. */
 export async function deleteObjects(
   bucket: string,
-  versions: readonly (VersionId & { readonly ifMatch?: string })[],
+  versions: readonly Deletable[],
   headers: RequestHeaders = {},
 ): Promise<readonly Refusal[]> {
   const refused: Refusal[] = [];
-  for (let at = 0; at < versions.length; at += KEYS_PER_REQUEST) {
-    const objects = versions.slice(at, at + KEYS_PER_REQUEST).map(({ key, versionId, ifMatch }) =>
-      element("Object", leaf("Key", key), leaf("VersionId", versionId), leaf("ETag", ifMatch))
+  for (const batch of inBatches(versions)) {
+    const objects = batch.map((it) =>
+      element("Object", leaf("Key", it.key), leaf("VersionId", it.versionId), ...it.condition ?? [])
     );
     const root = await client.read({
       method: "POST",
@@ -177,11 +209,9 @@ export async function deleteObjects(
     });
     for (const error of childrenOf(root, "Error")) {
       const key = textOf(error, "Key");
-      refused.push({
-        key,
-        code: textOf(error, "Code"),
-        message: `${key}: ${textOf(error, "Message")}`,
-      });
+      const code = textOf(error, "Code");
+      const reason = code === "PreconditionFailed" ? REPLACED : textOf(error, "Message");
+      refused.push({ key, code, message: `${key}: ${reason}` });
     }
   }
   return refused;

@@ -66,6 +66,12 @@ export async function erasePast(
   return await (await client.command("replication/erase", { path, isDryRun }, options)).json();
 }
 
+/** Returns the rules of a bucket's target, or none if the target is gone. */
+export async function readRules(bucket: string, id: string): Promise<readonly ReplicationRule[]> {
+  const { targets } = await listTargets();
+  return targets.find((it) => it.bucket === bucket && it.id === id)?.rules ?? [];
+}
+
 /** Removes one of several rules of a bucket, and keeps the rule's target. */
 export async function removeRule(bucket: string, { id }: ReplicationRule): Promise<void> {
   const document = await readSetting(bucket, "replication");

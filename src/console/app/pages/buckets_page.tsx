@@ -10,6 +10,7 @@ import {
   findNameError,
   listBuckets,
   readTotals,
+  requireValidName,
 } from "../api/buckets.ts";
 import { listTargets } from "../api/replication.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
@@ -187,8 +188,7 @@ function CreateBucket() {
   const [name, nameField] = useField();
   const [hasLock, setLock] = useState(false);
   const submit = async () => {
-    const fault = findNameError(name);
-    if (fault !== undefined) throw new Error(fault);
+    requireValidName(name);
     await createBucket(name, hasLock);
     goTo({ page: "objects", bucket: name, prefix: "" });
   };

@@ -48,9 +48,34 @@ export function OutOfDate({ error }: { readonly error: unknown }) {
   return <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>;
 }
 
-/** Counts the entries that a list does not show, if there are any. */
-export function More({ count, isFault }: { readonly count: number; readonly isFault?: boolean }) {
-  return count > 0 ? <p class={isFault ? "fault" : ""}>and {formatCount(count)} more</p> : null;
+interface LinesProps {
+  readonly kind: "key" | "fault" | "hint";
+  readonly texts: readonly string[];
+  /** The length of the whole list, if `texts` is only its beginning. */
+  readonly total?: number;
+}
+
+/** Shows a paragraph for each string, and counts the rest of the list. */
+export function Lines({ kind, texts, total = 0 }: LinesProps) {
+  const rest = total - texts.length;
+  return (
+    <>
+      {texts.map((text) => <p key={text} class={kind}>{text}</p>)}
+      {rest > 0 && <p class={kind === "fault" ? kind : ""}>and {formatCount(rest)} more</p>}
+    </>
+  );
+}
+
+interface PreviewProps {
+  readonly error: unknown;
+  /** The summary, or undefined until the preview has been loaded. */
+  readonly children?: string | undefined;
+}
+
+/** Shows the summary of an action's preview, or why there is none yet. */
+export function PreviewStatus({ error, children }: PreviewProps) {
+  const text = children ?? messageOf(error ?? "Preparing the preview…");
+  return <p role="status" class={error ? "fault" : ""}>{text}</p>;
 }
 
 export function Loading() {

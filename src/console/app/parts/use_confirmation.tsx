@@ -1,5 +1,6 @@
 /** A hook with which an action pauses until the user has accepted or declined its warnings. */
 
+import { findVersionLoss } from "../api/in_force.ts";
 import { Dialog } from "./dialog.tsx";
 import { Warnings } from "./states.tsx";
 import { useQuestion } from "./use_question.ts";
@@ -21,6 +22,19 @@ export function useConfirmation(title: string, action: string) {
       </Dialog>
     ));
   return [question, confirm] as const;
+}
+
+/**
+ * Returns the open dialog, and a function to call before keys are written or deleted. It asks if
+ * that destroys a noncurrent version, and throws if the user declines.
+ */
+export function useVersionGuard(bucket: string) {
+  const [question, confirm] = useConfirmation("Delete noncurrent versions too?", "Continue");
+  const guard = async (keys: readonly string[]): Promise<void> => {
+    const warnings = await findVersionLoss(bucket, keys) ?? [];
+    if (warnings.length > 0 && !await confirm(warnings)) throw new Error("Nothing was changed.");
+  };
+  return [question, guard] as const;
 }
 
 /** Returns a function for concurrent tasks that shows each warning once, and one at a time. */

@@ -7,7 +7,7 @@ import { useRef, useState } from "preact/hooks";
 import { keepDraft, takeDraft } from "../api/session.ts";
 import { client } from "../api/client.ts";
 import { applyInput, findChanges, type Form, isSame, type Values } from "../forms/form.ts";
-import { type Shown, useShown } from "./use_shown.ts";
+import { type Shown, useShownAs } from "./use_shown.ts";
 import { useWindowEvent } from "./use_window_event.ts";
 
 /** The place where the server stores a document. */
@@ -55,8 +55,7 @@ export function useEditor<Document>(
   const [draft] = useState(() => takeDraft<Draft<Document>>(client.session, draftId));
   const [input, setInput] = useState(draft?.input ?? {});
   // A draft continues from the document that it was based on, so that a change is noticed.
-  const [earlier] = useState(draft?.document === undefined ? [] : [draft.document]);
-  const shown = useShown(async () => earlier.pop() ?? await source.read());
+  const shown = useShownAs(draft?.document, () => source.read());
   const { state: document, error, hasChanged } = shown;
   const stored = document === undefined ? {} : form.read(document);
   const opened = useRef<Document | undefined>(undefined);

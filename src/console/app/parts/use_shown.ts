@@ -43,3 +43,12 @@ export function useShown<State>(
   };
   return { state, error, hasChanged, confirm, refresh };
 }
+
+/** Works like `useShown`, but starts with a state that the user has already seen, if there is one. */
+export function useShownAs<State>(
+  seen: State | undefined,
+  read: () => Promise<State>,
+): Shown<State> {
+  const [earlier] = useState(seen === undefined ? [] : [seen]);
+  return useShown(async () => earlier.pop() ?? await read());
+}

@@ -6,6 +6,7 @@ import { Button } from "../parts/button.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { Switch } from "../parts/field.tsx";
 import { formatBytes, formatDateTime } from "../parts/format.ts";
+import { Warnings } from "../parts/states.tsx";
 import { useStore } from "../parts/store.ts";
 import { type Conflict, conflicts, decide } from "./conflicts.ts";
 
@@ -15,11 +16,11 @@ export function ConflictDialog() {
 }
 
 function Question({ conflict }: { readonly conflict: Conflict }) {
-  const { key, existing, batch, isVersioned } = conflict;
+  const { key, existing, batch, isVersioned, losses } = conflict;
   const [isForAll, setForAll] = useState(false);
   return (
     <Dialog
-      title="Replace the existing object?"
+      title={losses ? "Replace the noncurrent version?" : "Replace the existing object?"}
       onClose={() => decide(conflict, "skip", true)}
       footer={
         <>
@@ -35,15 +36,16 @@ function Question({ conflict }: { readonly conflict: Conflict }) {
       {existing && (
         <p>
           The existing object has {formatBytes(existing.sizeBytes)} and was modified on{" "}
-          {formatDateTime(dateOf(existing))}.
+          {formatDateTime(dateOf(existing))}. Its metadata, tags and ACL are replaced too.
         </p>
       )}
+      <Warnings texts={losses} />
       <p class="hint">
         {isVersioned === undefined
           ? "This bucket's versioning setting cannot be read. Replacing may be permanent."
           : isVersioned
           ? "Versioning is enabled in this bucket, so a replaced object can be restored."
-          : "Versioning is not enabled in this bucket, so replacing can be permanent."}
+          : "Versioning is not enabled in this bucket, or excludes some files, so replacing can be permanent."}
       </p>
       {batch.hasSeveral && (
         <Switch label="Do the same for all other conflicts" isOn={isForAll} onChange={setForAll} />

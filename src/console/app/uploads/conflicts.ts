@@ -7,7 +7,7 @@ import type { RequestHeaders } from "../api/client.ts";
 import { type ObjectDetails, readDetails } from "../api/object_details.ts";
 import { hasCode } from "../api/server_error.ts";
 import { Store } from "../parts/store.ts";
-import { readConsequences } from "../api/in_force.ts";
+import { findVersionLoss, readConsequences } from "../api/in_force.ts";
 
 export type Resolution = "replace" | "skip" | "keepBoth";
 
@@ -16,6 +16,10 @@ export interface Batch {
   /** The resolution that the user chose for all conflicts of the batch. */
   resolution?: Resolution;
   readonly hasSeveral: boolean;
+  /** The conflicts with noncurrent versions, to which `resolution` does not apply. */
+  versionConflicts?: Batch;
+  /** Whether the server has said that no write in the bucket can destroy a noncurrent version. */
+  keepsVersions?: boolean;
 }
 
 export interface Conflict {
@@ -25,6 +29,8 @@ export interface Conflict {
   readonly existing: ObjectDetails | undefined;
   /** Whether versioning covers the key, or undefined if the setting cannot be read. */
   readonly isVersioned: boolean | undefined;
+  /** The warnings, if the conflict is with a noncurrent version. */
+  readonly losses?: readonly string[];
   readonly resolve: (resolution: Resolution) => void;
 }
 
@@ -41,6 +47,8 @@ export class Destination {
   readonly #batch: Batch;
   readonly #wantedKey: string;
   #copyNumber = 1;
+  /** The key whose noncurrent version the user has agreed to lose. */
+  #sacrificedKey: string | undefined;
   #condition: RequestHeaders = IF_ABSENT;
 
   constructor(batch: Batch, bucket: string, key: string) {
@@ -62,6 +70,12 @@ export class Destination {
     send: (key: string, condition: RequestHeaders) => Promise<void>,
   ): Promise<boolean> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const resolution = await this.#resolveVersionLoss(signal);
+      if (resolution === "skip") return false;
+      if (resolution === "keepBoth") {
+        this.#takeNextName();
+        continue;
+      }
       try {
         await send(this.key, this.#condition);
         return true;
@@ -89,19 +103,45 @@ export class Destination {
         this.#condition = IF_ABSENT;
         if (hasCode(error, "404")) return true;
       }
-      const isVersioned = batch.resolution === undefined
-        ? await readConsequences({ action: "delete", bucket: this.bucket, keys: [key] })
-          .then(({ isVersioned }) => isVersioned, () => undefined)
-        : undefined;
+      const isVersioned = batch.resolution === undefined ? await this.#isVersioned() : undefined;
       resolution = batch.resolution ?? await ask({ batch, key, existing, isVersioned }, signal);
+      if (resolution === "replace" && isVersioned && !await this.#isVersioned()) {
+        // The answer relied on versioning, so the next attempt asks again.
+        delete batch.resolution;
+        return true;
+      }
       // Replaces only the object that the user was asked about.
       if (resolution === "replace") this.#condition = existing ? { "if-match": existing.etag } : {};
     }
-    if (resolution === "keepBoth") {
-      this.#copyNumber++;
-      this.#condition = IF_ABSENT;
-    }
+    if (resolution === "keepBoth") this.#takeNextName();
     return resolution !== "skip";
+  }
+
+  /** Asks before the write destroys a noncurrent version, which no condition of S3 protects. */
+  async #resolveVersionLoss(signal: AbortSignal): Promise<Resolution | undefined> {
+    const { key } = this;
+    if (this.#batch.keepsVersions || key === this.#sacrificedKey) return undefined;
+    // The key of a folder's marker would name the whole folder.
+    const losses = key.endsWith("/") ? [] : await findVersionLoss(this.bucket, [key]);
+    if (losses === undefined) this.#batch.keepsVersions = true;
+    if (!losses?.length) return undefined;
+    const batch = this.#batch.versionConflicts ??= { hasSeveral: this.#batch.hasSeveral };
+    const resolution = batch.resolution ??
+      await ask({ batch, key, existing: undefined, isVersioned: false, losses }, signal);
+    if (resolution === "replace") this.#sacrificedKey = key;
+    return resolution;
+  }
+
+  /** Returns whether versioning covers every key to which the user's answer can apply. */
+  #isVersioned(): Promise<boolean | undefined> {
+    const keys = [this.#batch.hasSeveral ? "" : this.key];
+    return readConsequences({ action: "delete", bucket: this.bucket, keys })
+      .then(({ isVersioned }) => isVersioned, () => undefined);
+  }
+
+  #takeNextName(): void {
+    this.#copyNumber++;
+    this.#condition = IF_ABSENT;
   }
 }
 

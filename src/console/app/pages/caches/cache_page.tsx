@@ -14,7 +14,7 @@ import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { goTo, linkTo } from "../../parts/route.ts";
 import { Fault, Warnings } from "../../parts/states.tsx";
-import { useLoad } from "../../parts/use_load.ts";
+import { useShown } from "../../parts/use_shown.ts";
 import { Chart } from "../status/chart.tsx";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 
@@ -156,8 +156,11 @@ type Batch = ClearedBatch & Partial<RemovedBatch>;
 /** Confirms clearing or removing a cache, and shows the progress. */
 function ClearDialog({ bucket, action, onChange }: ClearProps) {
   const { verb, effect } = CLEAR_TEXTS[action];
-  const { value, error } = useLoad(() => readConsequences({ action: "clearCache", bucket }), []);
+  const { state, error, confirm } = useShown(() =>
+    readConsequences({ action: "clearCache", bucket })
+  );
   const submit = async ({ signal, report }: Task) => {
+    await confirm();
     let batch: Batch | undefined;
     let objects = 0;
     let bytes = 0;
@@ -191,11 +194,11 @@ function ClearDialog({ bucket, action, onChange }: ClearProps) {
       title={`${verb} ${bucket}?`}
       action={`${verb} cache`}
       isDanger
-      isDisabled={value === undefined}
+      isDisabled={state === undefined}
       onSubmit={(task) => submit(task).finally(action === "clear" ? onChange : undefined)}
     >
       <p>{effect}</p>
-      <Warnings texts={value?.effects} />
+      <Warnings texts={state?.effects} />
       <Fault error={error} />
     </TaskDialog>
   );

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { CacheStats } from "../../../../api/admin/cache_stats.ts";
 import type { CreatedCache } from "../../../../api/admin/caches/cache_types.ts";
-import { findNameError } from "../../api/buckets.ts";
+import { requireValidName } from "../../api/buckets.ts";
 import { client } from "../../api/client.ts";
 import { SERVER } from "../../api/server.ts";
 import { Button } from "../../parts/button.tsx";
@@ -76,8 +76,7 @@ function CreateCacheDialog({ onCreated }: { readonly onCreated: () => void }) {
   const [size, sizeField] = useField();
   const [unused, unusedField] = useField();
   const submit = async () => {
-    const fault = findNameError(name);
-    if (fault !== undefined) throw new Error(fault);
+    requireValidName(name);
     if (size.trim() === "") throw new Error("Enter a size, such as 50G.");
     const limits = { size: size.trim(), unused: unused.trim() || undefined };
     // Other machines cannot use a loopback address, so the server chooses one in that case.

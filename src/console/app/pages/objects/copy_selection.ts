@@ -9,7 +9,7 @@ import {
   renameObject,
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
-import { isInForce, readPublicAccess } from "../../api/in_force.ts";
+import { findVersionLoss, isInForce, readPublicAccess } from "../../api/in_force.ts";
 import { grantHeaders, lockHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
@@ -87,6 +87,7 @@ export async function copySelection(
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
     ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
+    ...plan.verb === "copied" ? [] : await findVersionLoss(sources.bucket, sources.keys) ?? [],
   ];
   if (warnings.length > 0 && !await task.confirm(warnings)) {
     throw new Error(`Nothing was ${plan.verb}.`);

@@ -2,12 +2,13 @@
 
 import { findPast } from "../../api/history.ts";
 import { type Consequences, readConsequences } from "../../api/in_force.ts";
-import { deleteFolders, deleteObjects, KEYS_PER_REQUEST, type Refusal } from "../../api/objects.ts";
+import { deleteFolders, deleteObjects, ifUnchanged, inBatches } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
 import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
-import { More } from "../../parts/states.tsx";
+import { Lines } from "../../parts/states.tsx";
+import { useVersionGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { useShown } from "../../parts/use_shown.ts";
 import { placeOf } from "./restore_selection.ts";
@@ -28,7 +29,9 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const { entries } = selection;
   const folders = entries.filter(({ isFolder }) => isFolder);
   const { bucket, path } = placeOf(selection);
-  const keys = entries.length > KEYS_ASKED_MAX ? [path] : entries.map(({ key }) => key);
+  const names = entries.map(({ key }) => key);
+  const keys = entries.length > KEYS_ASKED_MAX ? [path] : names;
+  const [question, guard] = useVersionGuard(bucket);
   const { value: past, error } = useLoad(() => findPast(bucket, path), []);
   const { state: versions, confirm } = useShown(() =>
     readConsequences({ action: "delete", bucket, keys }).catch(() => null)
@@ -37,23 +40,18 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const submit = async (task: Task) => {
     // Versioning may have been suspended since the dialog promised that the files can be restored.
     if (versions?.isVersioned) await confirm();
+    await guard(entries.flatMap(({ key, isDeleted }) => isDeleted ? [] : key));
     await deleteSelection(selection, task).finally(onChange);
   };
+  const subject = entries.length === 1 ? "this" : `${formatCount(entries.length)} entries`;
   return (
-    <TaskDialog
-      title={entries.length === 1
-        ? "Delete this?"
-        : `Delete ${formatCount(entries.length)} entries?`}
-      action="Delete"
-      isDanger
-      onSubmit={submit}
-    >
-      {entries.slice(0, NAMES_MAX).map(({ key }) => <p key={key} class="key">{key}</p>)}
-      <More count={entries.length - NAMES_MAX} />
+    <TaskDialog title={`Delete ${subject}?`} action="Delete" isDanger onSubmit={submit}>
+      <Lines kind="key" texts={names.slice(0, NAMES_MAX)} total={names.length} />
       {folders.length > 0 && (
         <p>Everything inside the {folders.length > 1 ? "folders" : "folder"} is deleted too.</p>
       )}
       <p class="hint recovery" role="status">{error === undefined ? recovery : UNCERTAIN}</p>
+      {question}
     </TaskDialog>
   );
 }
@@ -63,31 +61,27 @@ async function deleteSelection(selection: Selection, { signal, report }: Task): 
   const { bucket, entries } = selection;
   const before = await findPast(bucket, placeOf(selection).path, AbortSignal.timeout(REACH_MS_MAX))
     .catch(() => undefined);
-  const refused: Refusal[] = [];
+  const refused: string[] = [];
   const deleted = new Set<string>();
   let count = 0;
   let gone = 0;
   let isComplete = false;
   try {
-    for await (const page of keyPages(selection)) {
+    for await (const page of deletionPages(selection)) {
       signal.throwIfAborted();
-      // Without a condition, S3 reports the deletion of a missing object as a success.
-      const refusals = await deleteObjects(bucket, page.map((key) => ({ key, ifMatch: "*" })));
-      refused.push(...refusals.filter(({ code }) => code !== "NoSuchKey"));
+      const refusals = await deleteObjects(bucket, page.map(ifUnchanged));
+      refused.push(...refusals.filter(({ code }) => code !== "NoSuchKey").map((it) => it.message));
       gone += refusals.filter(({ code }) => code === "NoSuchKey").length;
       count += page.length - refusals.length;
-      if (count <= SERVER.limits.consoleObjectsMax) page.forEach((key) => deleted.add(key));
+      if (count <= SERVER.limits.consoleObjectsMax) page.forEach(({ key }) => deleted.add(key));
       for (const { key } of refusals) deleted.delete(key);
       report({ text: `${counted(count, "object")} deleted…` });
     }
     await deleteFolders(bucket, entries.filter(({ isFolder }) => isFolder).map(({ key }) => key));
     isComplete = refused.length === 0;
   } finally {
-    if (refused[0] !== undefined) {
-      notify(
-        `${counted(refused.length, "object")} could not be deleted. ${refused[0].message}`,
-        true,
-      );
+    if (refused.length > 0) {
+      notify(`${counted(refused.length, "object")} could not be deleted. ${refused[0]}`, true);
     }
     if (gone > 0) notify(`${counted(gone, "object")} had already been deleted or moved.`);
     const isWhole = isComplete && gone === 0;
@@ -97,14 +91,12 @@ async function deleteSelection(selection: Selection, { signal, report }: Task): 
   }
 }
 
-/** Yields the keys of the existing objects in the selection, one request's worth at a time. */
-async function* keyPages({ bucket, entries }: Selection): AsyncGenerator<readonly string[]> {
+/** Yields the existing objects in the selection, one request's worth at a time. */
+async function* deletionPages({ bucket, entries }: Selection) {
   const files = entries.filter(({ isFolder, isDeleted }) => !isFolder && !isDeleted);
-  for (let at = 0; at < files.length; at += KEYS_PER_REQUEST) {
-    yield files.slice(at, at + KEYS_PER_REQUEST).map(({ key }) => key);
-  }
+  yield* inBatches(files);
   for (const { key: prefix } of entries.filter(({ isFolder }) => isFolder)) {
-    for await (const page of objectPages({ bucket, prefix })) yield page.map(({ key }) => key);
+    yield* objectPages({ bucket, prefix });
   }
 }
 

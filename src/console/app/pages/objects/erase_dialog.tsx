@@ -3,11 +3,10 @@
 import { useState } from "preact/hooks";
 import type { EraseReport } from "../../../../copies/replication/erase/erase.ts";
 import { erasePast } from "../../api/replication.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { capitalize, counted, formatBytes } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { More } from "../../parts/states.tsx";
+import { Lines, PreviewStatus } from "../../parts/states.tsx";
 import { useShown } from "../../parts/use_shown.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 
@@ -27,22 +26,21 @@ export function EraseDialog({ selection: { bucket, entries }, onChange }: Select
     setResult(report);
     throw new Error("Not everything could be erased.");
   };
+  const hasPast = preview?.copies.some(({ files }) => files > 0);
   const shown = result ?? preview;
   return (
     <Dialog
       title={`Erase the past of ${path}?`}
       action="Erase"
       isDanger
-      isDisabled={!preview?.copies.some(({ files }) => files > 0) || preview.refusal !== undefined}
+      isDisabled={!hasPast || preview?.refusal !== undefined}
       onSubmit={submit}
     >
-      <p role="status" class={error ? "fault" : ""}>
-        {preview === undefined
-          ? messageOf(error ?? "Preparing the preview…")
-          : preview.copies.some(({ files }) => files > 0)
+      <PreviewStatus error={error}>
+        {preview && (hasPast
           ? "Deleted, moved and replaced content is erased from all copies. This cannot be undone."
-          : "No earlier content was found in a copy."}
-      </p>
+          : "No earlier content was found in a copy.")}
+      </PreviewStatus>
       {shown && <Findings report={shown} verb={result ? "Erased" : "Erases"} />}
     </Dialog>
   );
@@ -50,6 +48,7 @@ export function EraseDialog({ selection: { bucket, entries }, onChange }: Select
 
 function Findings({ report, verb }: { readonly report: EraseReport; readonly verb: string }) {
   const { copies, currentObjects, remaining, unsearched, refusal } = report;
+  const describe = (it: { key: string; reason: string }) => `${it.key} remains: ${it.reason}`;
   return (
     <div class="changes">
       {copies.map((
@@ -61,17 +60,12 @@ function Findings({ report, verb }: { readonly report: EraseReport; readonly ver
             {verb} {counted(objects, "earlier object")} of {formatBytes(bytes)} from{" "}
             {isDeletedBucket ? `a deleted bucket of this name at ${url}` : url}
           </p>
-          {keys.map((key) => <p key={key} class="key">{key}</p>)}
-          <More count={files - keys.length} />
-          {remaining.map(({ key, reason }) => <p key={key} class="fault">{key} remains: {reason}
-          </p>)}
-          <More count={remainingFiles - remaining.length} isFault />
+          <Lines kind="key" texts={keys} total={files} />
+          <Lines kind="fault" texts={remaining.map(describe)} total={remainingFiles} />
           {problem && <p class="fault">Something may remain: {problem}</p>}
         </div>
       ))}
-      {[...remaining, ...refusal ? [refusal] : []].map((text) => (
-        <p key={text} class="fault">{capitalize(text)}</p>
-      ))}
+      <Lines kind="fault" texts={[...remaining, ...refusal ? [refusal] : []].map(capitalize)} />
       {currentObjects > 0 && (
         <p class="hint">
           The server and the copies keep {counted(currentObjects, "current object")} here.

@@ -4,13 +4,12 @@ import { useState } from "preact/hooks";
 import { client } from "../../api/client.ts";
 import { historyPages } from "../../api/history.ts";
 import { findTimeBeforeRemoval } from "../../api/removal_time.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
 import { counted, formatCount, formatMinute } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { More } from "../../parts/states.tsx";
+import { Lines, PreviewStatus } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { CHANGED } from "../../parts/use_shown.ts";
 import { handedOver } from "../restore_banners.tsx";
@@ -34,7 +33,7 @@ export function RecoverDialog(props: SelectionDialogProps) {
   if (path !== undefined && removal === undefined && error === undefined) {
     return (
       <Dialog title={`Restore ${path}?`}>
-        <p role="status">Preparing the preview…</p>
+        <PreviewStatus error={error} />
       </Dialog>
     );
   }
@@ -60,7 +59,7 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
   const plan = value?.removes === removes ? value : undefined;
   const planned = plan ? plan.added + plan.replaced + plan.removed : 0;
   const submit = async (signal: AbortSignal) => {
-    if (removes && (await preview(signal)).removed > (plan?.removed ?? 0)) {
+    if (!(await preview(signal)).losses.isSubsetOf(plan?.losses ?? new Set())) {
       reload();
       throw new Error(CHANGED);
     }
@@ -92,14 +91,12 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
         </>
       )}
     >
-      <p role="status" class={error ? "fault" : ""}>
-        {plan === undefined
-          ? messageOf(error ?? "Preparing the preview…")
-          : `${at ? `Returning to ${formatMinute(at)}` : "This"} adds ` +
+      <PreviewStatus error={error}>
+        {plan && `${at ? `Returning to ${formatMinute(at)}` : "This"} adds ` +
             `${counted(plan.added, "file")} and replaces ${plan.replaced}. ` +
             (removes ? `It removes ${plan.removed}. ` : "") +
             "The present content stays restorable."}
-      </p>
+      </PreviewStatus>
       {changed === undefined && entries.some(({ isFolder }) => isFolder) && (
         <Switch
           label="Also delete objects that did not exist then"
@@ -123,15 +120,15 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
 /** Lists the first problems, and the first of `total` changes. */
 function Changes({ outcome, total }: { readonly outcome: Outcome; readonly total: number }) {
   const { lines, remarks, account } = outcome;
-  const faults = account.items.slice(0, LINES_MAX);
+  const faults = account.items.slice(0, LINES_MAX).map((it) =>
+    `${it.subject}: ${localize(it.reason)}`
+  );
   return (
     <>
-      {faults.map((it) => <p key={it} class="fault">{it.subject}: {localize(it.reason)}</p>)}
-      <More count={countProblems(outcome) - faults.length} isFault />
+      <Lines kind="fault" texts={faults} total={countProblems(outcome)} />
       <div class="changes">
-        {lines.map((line) => <p key={line} class="key">{line}</p>)}
-        <More count={total - lines.length} />
-        {remarks.map((line) => <p key={line} class="hint">Note: {localize(line)}</p>)}
+        <Lines kind="key" texts={lines} total={total} />
+        <Lines kind="hint" texts={remarks.map((line) => `Note: ${localize(line)}`)} />
       </div>
     </>
   );

@@ -4,6 +4,7 @@ import { useRef } from "preact/hooks";
 import { startDownload } from "../../api/downloads.ts";
 import { Button, SettingsLink } from "../../parts/button.tsx";
 import { formatCount } from "../../parts/format.ts";
+import type { IconName } from "../../parts/icon.tsx";
 import { Menu } from "../../parts/menu.tsx";
 import { type FolderPermissions, usePermissions } from "../../parts/permissions.ts";
 import { chosenFiles } from "../../uploads/dropped_files.ts";
@@ -97,6 +98,15 @@ export function SelectionActions(props: SelectionActionsProps) {
   const { bucket, entries, at } = selection;
   const only = entries.length === 1 ? entries[0] : undefined;
   const count = formatCount(entries.length);
+  const button = (action: Action, icon: IconName, text: string, kind?: "danger") => (
+    <Button
+      icon={icon}
+      kind={kind ?? "plain"}
+      onPress={() => onAction(action)}
+    >
+      {text}
+    </Button>
+  );
   if (extent === "loading") {
     return (
       <div class="buttons selection">
@@ -114,29 +124,18 @@ export function SelectionActions(props: SelectionActionsProps) {
             Download
           </Button>
         )
-        : <Button icon="download" onPress={() => onAction("zip")}>Download ZIP</Button>}
+        : button("zip", "download", "Download ZIP")}
       {at === undefined
         ? (
           <>
-            {only && may.write && may.delete && (
-              <Button
-                icon="edit"
-                onPress={() => onAction("rename")}
-              >
-                Rename
-              </Button>
-            )}
-            {may.delete && <Button icon="move" onPress={() => onAction("move")}>Move</Button>}
-            <Button icon="copy" onPress={() => onAction("copy")}>Copy</Button>
-            {may.write && may.history && (
-              <Button icon="history" onPress={() => onAction("recover")}>Restore…</Button>
-            )}
-            {may.delete && (
-              <Button icon="trash" kind="danger" onPress={() => onAction("delete")}>Delete</Button>
-            )}
+            {only && may.write && may.delete && button("rename", "edit", "Rename")}
+            {may.delete && button("move", "move", "Move")}
+            {button("copy", "copy", "Copy")}
+            {may.write && may.history && button("recover", "history", "Restore…")}
+            {may.delete && button("delete", "trash", "Delete", "danger")}
           </>
         )
-        : may.write && <Button icon="history" onPress={() => onAction("restore")}>Restore</Button>}
+        : may.write && button("restore", "history", "Restore")}
       <Button kind="quiet" onPress={onClear}>Clear</Button>
     </div>
   );

@@ -4,11 +4,11 @@ import { describeAbsence } from "../../api/history.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { iconOf } from "./file_kinds.ts";
 import {
+  entryAttributes,
   EntryLink,
   type EntryProps,
   EntrySelector,
   type ObjectListProps,
-  rangeHandlers,
   RestoreButton,
   SelectAll,
   useEntryRows,
@@ -55,17 +55,14 @@ function layoutOf(widthPixels: number): Layout {
 }
 
 function Tile(props: EntryProps) {
-  const { bucket, prefix, entry, index, rows, selector, openKey } = props;
+  const { bucket, prefix, entry, selector, openKey } = props;
   const { key, isDeleted } = entry;
   const icon = iconOf(entry);
   const thumbnail = useThumbnail(bucket, entry);
   return (
     <li
-      data-index={index}
       class={key === openKey || selector.keys.has(key) ? "selected" : ""}
-      {...rangeHandlers(props)}
-      onFocusIn={() => rows.setCurrent(index)}
-      onKeyDown={(event) => rows.onKeyDown(event, index)}
+      {...entryAttributes(props)}
     >
       <EntrySelector {...props} />
       <EntryLink {...props}>

@@ -123,18 +123,15 @@ function Gap({ rows }: { readonly rows: number }) {
 }
 
 function Row(props: EntryProps) {
-  const { prefix, openKey, selector, entry, index, rows } = props;
+  const { prefix, openKey, selector, entry, index } = props;
   const { key, isFolder, sizeBytes, isDeleted } = entry;
   const modified = dateOf(entry);
   const date = modified && formatDate(modified);
   return (
     <tr
-      data-index={index}
       aria-rowindex={index + ROW_INDEX_OFFSET}
       class={key === openKey ? "open" : selector.keys.has(key) ? "selected" : ""}
-      {...rangeHandlers(props)}
-      onFocusIn={() => rows.setCurrent(index)}
-      onKeyDown={(event) => rows.onKeyDown(event, index)}
+      {...entryAttributes(props)}
     >
       <td class="check">
         <EntrySelector {...props} />
@@ -217,9 +214,12 @@ export function EntryLink(props: EntryProps & { readonly children: ComponentChil
   );
 }
 
-/** Returns the handlers with which a Shift-click anywhere on an entry selects a range. */
-export function rangeHandlers({ selector, entry: { key }, index, rows }: EntryProps) {
+/** Returns the attributes for an entry's keyboard navigation, and for a Shift-click on it. */
+export function entryAttributes({ selector, entry: { key }, index, rows }: EntryProps) {
   return {
+    "data-index": index,
+    onFocusIn: () => rows.setCurrent(index),
+    onKeyDown: (event: KeyboardEvent) => rows.onKeyDown(event, index),
     // The browser would otherwise select the text between the two clicks.
     onMouseDown: (event: MouseEvent) => event.shiftKey && event.preventDefault(),
     onClick: (event: MouseEvent) => {

@@ -104,7 +104,7 @@ export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
           </div>
         )}
         {details && <Facts details={details} />}
-        {details && at === undefined && "etag" in details && (
+        {details && at === undefined && "metadata" in details && (
           <PairsSections {...props} details={details} />
         )}
       </div>

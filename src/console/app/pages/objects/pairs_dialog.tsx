@@ -3,11 +3,12 @@
 import { useState } from "preact/hooks";
 import { metadataSource, tagsSource, UNREADABLE_ACL } from "../../api/documents.ts";
 import type { Pairs } from "../../api/object_details.ts";
-import { findChanges, listPairs, type Values } from "../../forms/form.ts";
+import { findChanges, isSame, listPairs, type Values } from "../../forms/form.ts";
 import { METADATA_FORM, TAGS_FORM } from "../../forms/object_forms.ts";
 import { Button, LinkButton } from "../../parts/button.tsx";
 import { EditorDialog } from "../../parts/editor_dialog.tsx";
 import { PairList } from "../../parts/figure.tsx";
+import { useVersionGuard } from "../../parts/use_confirmation.tsx";
 import { useEditor } from "../../parts/use_editor.ts";
 
 export interface PairsDialogProps {
@@ -42,8 +43,16 @@ export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: Pair
     setTyped(next);
   };
   const describe = (document: Values) => <PairList pairs={listPairs(form.read(document))} />;
+  const [question, guard] = useVersionGuard(bucket);
+  const save = async () => {
+    if (title === "Metadata" && !isSame(editor.preview(), editor.document)) {
+      await guard([objectKey]);
+    }
+    await editor.save();
+  };
   return (
-    <EditorDialog {...{ title, editor, describe, onSaved, onClose }}>
+    <EditorDialog {...{ title, describe, onSaved, onClose }} editor={{ ...editor, save }}>
+      {question}
       <PairRows pairs={rows} onChange={change} />
       {title === "Metadata" && editor.document?.[UNREADABLE_ACL] && (
         <p class="warning">

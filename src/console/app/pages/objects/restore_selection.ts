@@ -16,6 +16,8 @@ export interface Outcome extends RestoreReport {
   /** The first changes and remarks of the server. */
   readonly lines: readonly string[];
   readonly remarks: readonly string[];
+  /** The existing keys that a preview replaces or removes. */
+  readonly losses: ReadonlySet<string>;
 }
 
 export const LINES_MAX = 10;
@@ -28,14 +30,17 @@ export async function restoreSelection(
 ): Promise<Outcome> {
   const lines = new Array<string>();
   const remarks = new Set<string>();
+  const losses = new Set<string>();
   let files = 0;
   for await (const events of readEvents("restore", await requestOf(order), signal)) {
     for (const event of events) {
-      if (event.kind === "change" && files++ < LINES_MAX && order.isDryRun) {
-        lines.push(`${event.key} will be ${event.action}`);
+      if (event.kind === "change") files++;
+      if (event.kind === "change" && order.isDryRun) {
+        if (files <= LINES_MAX) lines.push(`${event.key} will be ${event.action}`);
+        if (event.action !== "added") losses.add(event.key);
       }
       if (event.kind === "remark" && remarks.size < LINES_MAX) remarks.add(event.message);
-      if (event.kind === "done") return { ...event.report, lines, remarks: [...remarks] };
+      if (event.kind === "done") return { ...event.report, lines, losses, remarks: [...remarks] };
     }
     onProgress?.(files);
   }

@@ -153,12 +153,12 @@ async function compareWithPresent(
   const { bucket, isRecursive } = query;
   const folders = isRecursive ? [] : entries.filter(({ isFolder }) => isFolder);
   const absent = new Set(folders.map(({ key }) => key));
-  const dates = new Map<string, Date>();
+  const present = new Map<string, Entry>();
   try {
     for await (const page of presentPages(query)) {
-      for (const { key, fileDate } of page.entries) {
-        absent.delete(key);
-        if (fileDate !== undefined) dates.set(key, fileDate);
+      for (const entry of page.entries) {
+        absent.delete(entry.key);
+        present.set(entry.key, entry);
       }
     }
   } catch (error) {
@@ -172,7 +172,7 @@ async function compareWithPresent(
   return entries.map((entry) =>
     absent.has(entry.key)
       ? { ...entry, isDeleted: true, ...(moved.includes(entry.key) && { movedTo: "" }) }
-      : { ...entry, fileDate: dates.get(entry.key) }
+      : { ...entry, fileDate: present.get(entry.key)?.fileDate, present: present.get(entry.key) }
   );
 }
 

@@ -1,10 +1,9 @@
 /** Lists the history of an object. Renders nothing if the current object is its only state. */
 
 import { useState } from "preact/hooks";
-import { restoreVersion } from "../../api/copy.ts";
+import { findRestoreLosses, restoreVersion } from "../../api/copy.ts";
 import { startDownload } from "../../api/downloads.ts";
 import { type History, timeOf, writtenOf } from "../../api/history.ts";
-import { readConsequences } from "../../api/in_force.ts";
 import { mayHaveNullContent } from "../../api/object_details.ts";
 import { deleteAll, folderOf, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
@@ -26,24 +25,16 @@ interface VersionListProps extends ObjectProps {
 export function VersionList(props: VersionListProps) {
   const { bucket, objectKey: key, may, history, shown, onChange } = props;
   const [restoring, setRestoring] = useState<Version>();
-  const [question, confirm] = useConfirmation("Overwrite the unversioned content?", "Overwrite");
+  const [question, confirm] = useConfirmation("Overwrite the current object?", "Overwrite");
   if (history.every(({ isLatest, isDeleted }) => isLatest && !isDeleted)) return null;
   const folder = { bucket, prefix: folderOf(key) };
   const isVersioned = history.some(({ versionId = "null" }) => versionId !== "null");
-  const confirmOverwrite = async (): Promise<boolean> => {
-    const versions = await readConsequences({ action: "delete", bucket, keys: [key] })
-      .catch(() => undefined);
-    if (versions?.isVersioned || !await mayHaveNullContent(bucket, key)) return true;
-    return await confirm([
-      `The restore ${versions ? "overwrites" : "may overwrite"} the content that was written ` +
-      "without versioning, and keeps no version of it.",
-    ]);
-  };
   const restore = async (version: Version) => {
     if (version.stateId !== undefined) return setRestoring(version);
     const { isDeleted, versionId = "null" } = version;
     if (!isDeleted) {
-      if (versionId !== "null" && !await confirmOverwrite()) return;
+      const warnings = await findRestoreLosses(bucket, version);
+      if (warnings.length > 0 && !await confirm(warnings)) return;
       await restoreVersion(bucket, version);
       notify("Version restored");
     } else if (versionId === "null" && await mayHaveNullContent(bucket, key)) {

@@ -5,8 +5,8 @@ import type { ServerTargetReport } from "../../../../copies/replication/server/s
 import type { TargetReport } from "../../../../copies/replication/sync/target_report.ts";
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
 import { client } from "../../api/client.ts";
-import { removeRule } from "../../api/replication.ts";
-import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
+import { readRules, removeRule } from "../../api/replication.ts";
+import { ConfirmButton, Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import {
   counted,
@@ -16,6 +16,7 @@ import {
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
+import { useShownAs } from "../../parts/use_shown.ts";
 import { Problems } from "../status/problem_card.tsx";
 import { formatKeep } from "./add_rule_dialog.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
@@ -174,28 +175,38 @@ function formatTime(time?: string | null): string {
 }
 
 /** Lists the rules. A target's only rule is removed together with the target. */
-function RuleList(
-  { target: { bucket, url, rules, isDeclared }, onChange }: Omit<TargetCardProps, "canChange">,
-) {
+function RuleList(props: Omit<TargetCardProps, "canChange">) {
+  const { rules, isDeclared } = props.target;
   return (
     <ul class="rules">
       {rules.map((rule) => (
         <li key={rule.id}>
           <span>{describe(rule)}</span>
           {rules.length > 1 && !isDeclared && (
-            <ConfirmButton
+            <DialogButton
+              kind="quiet"
               icon="trash"
               label={`Remove the rule: ${describe(rule)}`}
-              question="Remove the rule?"
-              onConfirm={() => removeRule(bucket, rule).then(onChange)}
-            >
-              Objects that only this rule selects will no longer be copied to{" "}
-              {url}. The objects there are kept.
-            </ConfirmButton>
+              dialog={<RemoveRuleDialog {...props} rule={rule} />}
+            />
           )}
         </li>
       ))}
     </ul>
+  );
+}
+
+function RemoveRuleDialog(props: Omit<TargetCardProps, "canChange"> & { rule: ReplicationRule }) {
+  const { target: { bucket, id, url, rules }, onChange } = props;
+  const { state = rules, confirm } = useShownAs(rules, () => readRules(bucket, id));
+  const rule = state.find((it) => it.id === props.rule.id) ?? props.rule;
+  const submit = () => confirm().then(() => removeRule(bucket, rule)).then(onChange);
+  return (
+    <Dialog title="Remove the rule?" action="Remove" isDanger onSubmit={submit}>
+      <p class="key">{describe(rule)}</p>
+      <p>Objects that only this rule selects will no longer be copied to {url}.</p>
+      <p>The objects there are kept.</p>
+    </Dialog>
   );
 }
 
