@@ -8,6 +8,7 @@ import { BUILD_FLAGS } from "./harness/builds.ts";
 import { delay } from "./harness/delay.ts";
 import { divideRounds, medianOf, type Results, type Sample, valuesOf } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
+import { signIn } from "./harness/sign_in.ts";
 import { BUCKET, startZs3, type Subject } from "./harness/subject.ts";
 import { caption, formatNumber, formatRatios, markdownTable } from "./harness/tables.ts";
 
@@ -107,9 +108,7 @@ export const benchmark: Benchmark = {
 async function openList(page: Page, port: number, { credentials }: Subject): Promise<void> {
   page.setDefaultTimeout(WAIT_MS_MAX);
   await page.goto(`http://127.0.0.1:${port}/#/objects/${BUCKET}/`);
-  await page.locator("input").fill(credentials.accessKey);
-  await page.locator("[type=password]").fill(credentials.secretKey);
-  await page.keyboard.press("Enter");
+  await signIn(page, credentials);
   await page.waitForSelector("tbody a");
 }
 

@@ -3,7 +3,7 @@
 import { concat } from "@std/bytes/concat";
 import { findFreePorts } from "../../tests/support/programs/free_ports.ts";
 import { CREDENTIALS } from "../../tests/support/clients/raw_request.ts";
-import { runCommand } from "../harness/client.ts";
+import { commandOf, runCommand } from "../harness/client.ts";
 import { listen, type Peer, requireProgram } from "../harness/peers.ts";
 import type { Run } from "../harness/run.ts";
 import { BUCKET, Subject } from "../harness/subject.ts";
@@ -32,11 +32,11 @@ export async function startZs3Cache(run: Run, server: Peer, dir: string): Promis
 
 /** Creates a cache with the server's own build, and returns a token that may read and write. */
 export async function createCache(
-  { builds: [zs3, before = zs3] }: Run,
+  run: Run,
   subject: Subject,
   name: string,
 ): Promise<string> {
-  const { command } = subject.name.endsWith("before") ? before : zs3;
+  const command = commandOf(run, subject);
   return JSON.parse(
     await runCommand(command, subject, "cache", "create", name, "--size=10G", "--json"),
   ).writeToken;

@@ -26,12 +26,15 @@ export async function measureSuite(run: Run, { deployment, operations }: Suite):
 
 async function measureOperation(
   run: Run,
-  { name, count: nominal, connections, isRead, restMs, prepare }: Operation,
+  operation: Operation,
   subjects: readonly Subject[],
   bucket: string,
 ): Promise<void> {
-  using sessions = new DisposableStack();
-  const count = Math.ceil(nominal * run.flags.positive("scale"));
+  const { name, count: nominal, connections, isRead, prepare } = operation;
+  await using sessions = new AsyncDisposableStack();
+  // At least one task warms the server up, and at least one is measured.
+  const count = Math.max(2, Math.ceil(nominal * run.flags.positive("scale")));
+  const restMs = run.flags.isOn("rest") ? operation.restMs : 0;
   const measured = new Map<Subject, Task[]>();
   await Promise.all(subjects.map(async (subject) => {
     const random = randomFor(run.flags.nonNegative("seed"), bucket);
@@ -39,20 +42,24 @@ async function measureOperation(
     subject.resume();
     await session.send("PUT", "");
     const tasks = await prepare(session);
-    await runTasks(tasks.splice(0, Math.floor(count * WARM_UP_SHARE)), connections);
+    await runTasks(tasks.splice(0, Math.ceil(count * WARM_UP_SHARE)), connections);
     await subject.rest(restMs, SHARED_REST_MS_MAX);
     measured.set(subject, tasks);
   }));
   const turns = await takeTurns(subjects, {
     isWrite: !isRead,
     restMs,
-    async work(subject): Promise<number> {
+    async work(subject): Promise<{ taskCount: number; durationMs: number }> {
       const tasks = measured.get(subject) ?? [];
+      const startMs = performance.now();
       await runTasks(tasks, connections);
-      return tasks.length;
+      return { taskCount: tasks.length, durationMs: performance.now() - startMs };
     },
   });
-  for (const { subject, result: taskCount, usage } of turns) {
-    run.report(subject.name, name, { cpuMs: 1000 * usage.cpuSeconds / taskCount });
+  for (const { subject, result: { taskCount, durationMs }, usage } of turns) {
+    run.report(subject.name, name, {
+      cpuMs: 1000 * usage.cpuSeconds / taskCount,
+      elapsedMs: durationMs / taskCount,
+    });
   }
 }

@@ -5,7 +5,7 @@ import type { Run } from "../harness/run.ts";
 import type { Session, Task } from "./session.ts";
 
 export interface Operation {
-  /** The name for `--only` and the results file. Related rows share a prefix. */
+  /** The name for `--only` and the results file. It starts with the name of the interface. */
   readonly name: string;
   readonly title: string;
   /** The number of tasks in a round. They should take a server about a second. */
@@ -16,15 +16,19 @@ export interface Operation {
   readonly isRead?: boolean;
   /** The idle time after which deferred work has finished, if it is longer than for a write. */
   readonly restMs?: number;
-  /** The row of the same suite with which zs3 is compared, because MinIO lacks the feature. */
+  /** Whether the row shows elapsed time, because a command or a browser does much of the work. */
+  readonly showsElapsed?: boolean;
+  /** The row with which zs3 is compared, because MinIO lacks the feature. */
   readonly reference?: string;
+  /** The row that has a tenth of this row's input. */
+  readonly tenth?: string;
   /** Stores what the tasks need, which is not measured, and returns `session.count` tasks. */
   prepare(session: Session): Task[] | Promise<Task[]>;
 }
 
 /** Operations that share their servers, whose data is removed after the last of them. */
 export interface Suite {
-  /** Returns the servers, whose names are `zs3`, `before` and `minio`. */
+  /** Returns the deployments of zs3, their baselines, and `minio`. */
   readonly deployment: (run: Run) => Promise<Peer[]>;
   readonly operations: readonly Operation[];
 }

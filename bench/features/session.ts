@@ -1,6 +1,7 @@
 /** Gives an operation its bucket, its seeded inputs, and a client for one server. */
 
 import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
 import { eachLimited } from "../../src/base/async/concurrency.ts";
 import type { SeededRandom } from "../../tests/support/seed.ts";
 import { makeBody } from "../harness/objects.ts";
@@ -18,12 +19,21 @@ export interface Answer {
 
 type Extras = Omit<Draft, "method" | "path">;
 
+interface Call {
+  /** The caller's credentials. The default is the administrator's. */
+  readonly credentials?: Subject["credentials"];
+  /** The expected status. The default is any 2xx. */
+  readonly status?: number;
+}
+
 const CONNECTIONS = 4;
 /** The share by which a drawn size may differ from the nominal one. */
 const SIZE_SPREAD = 1 / 8;
 
 /** One round of one operation on one server. All servers draw the same keys and sizes. */
-export class Session implements Disposable {
+export class Session implements AsyncDisposable {
+  /** The actions that run after the measurement, while the server still answers. */
+  readonly cleanup = new AsyncDisposableStack();
   readonly #client: Deno.HttpClient;
 
   constructor(
@@ -48,10 +58,25 @@ export class Session implements Disposable {
     return Array.from({ length: count }, () => this.name());
   }
 
+  /** Draws a size around the nominal one. */
+  around(size: number): number {
+    const spread = Math.floor(size * SIZE_SPREAD);
+    return size - spread + this.random.below(2 * spread + 1);
+  }
+
+  /** Draws the names of about `size` stored items. A `--scale` below 1 reduces their number. */
+  population(size: number): string[] {
+    return this.names(Math.ceil(this.around(size) * Math.min(1, this.run.flags.positive("scale"))));
+  }
+
   /** Returns a unique body, whose size is drawn around `sizeBytes`. */
   payload(sizeBytes: number): Payload {
-    const spread = Math.floor(sizeBytes * SIZE_SPREAD);
-    return toPayload(makeBody(sizeBytes - spread + this.random.below(2 * spread + 1)));
+    return toPayload(makeBody(this.around(sizeBytes)));
+  }
+
+  /** Returns the tasks of an operation that does the same each time. */
+  repeat(task: Task): Task[] {
+    return Array(this.count).fill(task);
   }
 
   /** Drafts a request for a key of the bucket, or for the bucket itself if `key` is empty. */
@@ -61,23 +86,33 @@ export class Session implements Disposable {
 
   /** Sends a signed S3 request. Throws unless the status is 2xx. */
   send(method: Draft["method"], key: string, extras: Extras = {}): Promise<Answer> {
-    const draft = this.draft(method, key, extras);
-    const headers = signHeaders(draft, this.subject);
-    return this.fetch(targetOf(draft), { method, headers, body: draft.payload?.bytes ?? null });
+    return this.request(this.draft(method, key, extras));
+  }
+
+  /** Signs and sends a request for any path. Throws unless it has the expected status. */
+  request(
+    draft: Draft,
+    { credentials = this.subject.credentials, status }: Call = {},
+  ): Promise<Answer> {
+    const headers = signHeaders(draft, { port: this.subject.port, credentials });
+    const init = { method: draft.method, headers, body: draft.payload?.bytes ?? null };
+    return this.fetch(targetOf(draft), init, status);
   }
 
   /** Sends a signed S3 request, and returns its XML. Throws if that contains an error. */
   async ask(method: Draft["method"], key: string, extras: Extras = {}): Promise<string> {
-    const xml = new TextDecoder().decode((await this.send(method, key, extras)).bytes);
+    const xml = textOf(await this.send(method, key, extras));
     if (xml.includes("<Error>")) throw new Error(`${this.subject.name} answered ${xml}`);
     return xml;
   }
 
-  /** Sends a request as it is. Throws unless the status is 2xx. */
-  async fetch(target: string, init: RequestInit): Promise<Answer> {
+  /** Sends a request as it is. Throws unless it has that status, which by default is any 2xx. */
+  async fetch(target: string, init: RequestInit, status?: number): Promise<Answer> {
     const response = await fetch(this.subject.url + target, { ...init, client: this.#client });
     const bytes = await response.bytes();
-    if (response.ok) return { headers: response.headers, bytes };
+    if (status === undefined ? response.ok : response.status === status) {
+      return { headers: response.headers, bytes };
+    }
     const answer = `${response.status} ${new TextDecoder().decode(bytes)}`;
     throw new Error(`${this.subject.name} answered ${target} with ${answer}`);
   }
@@ -87,8 +122,12 @@ export class Session implements Disposable {
     await runTasks(keys.map((key) => () => this.send("PUT", key, extras)));
   }
 
-  [Symbol.dispose](): void {
-    this.#client.close();
+  /** Runs the cleanup, and leaves the server paused. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    using _client = this.#client;
+    this.subject.resume();
+    await this.cleanup.disposeAsync();
+    this.subject.pause();
   }
 }
 
@@ -102,6 +141,38 @@ export async function runTasks(
 
 export function textPayload(text: string): Payload {
   return toPayload(new TextEncoder().encode(text));
+}
+
+/** Returns the parts of a request that sends a document to a subresource, such as `?tagging`. */
+export function documentFor(subresource: string, text: string): Extras {
+  const payload = textPayload(text);
+  const md5 = hash("md5", payload.bytes, "base64");
+  return { query: [[subresource, ""]], headers: [["content-md5", md5]], payload };
+}
+
+export function textOf({ bytes }: Answer): string {
+  return new TextDecoder().decode(bytes);
+}
+
+/** Returns the ETag of an unencrypted object that was uploaded in one request. */
+export function etagOf(bytes: Uint8Array): string {
+  return `"${hash("md5", bytes)}"`;
+}
+
+/** Throws unless the answer has the header, with the expected value if one is given. */
+export function requireHeader({ headers }: Answer, name: string, expected?: string): void {
+  const value = headers.get(name);
+  if (value === null || value !== (expected ?? value)) {
+    throw new Error(`the header ${name} is ${value} instead of ${expected ?? "present"}`);
+  }
+}
+
+/** Throws unless the answer contains each of the strings. */
+export function requireText(answer: string, ...expected: readonly string[]): void {
+  const missing = expected.find((text) => !answer.includes(text));
+  if (missing !== undefined) {
+    throw new Error(`the answer lacks ${missing}: ${answer.slice(0, 500)}`);
+  }
 }
 
 export function requireBytes({ bytes }: Answer, expected: Uint8Array): void {

@@ -5,6 +5,8 @@ import type { Status } from "../../src/api/admin/status.ts";
 import { CREDENTIALS } from "../../tests/support/clients/raw_request.ts";
 import { runTool } from "../../tests/support/clients/tools.ts";
 import { delay } from "./delay.ts";
+import type { Endpoint } from "./requests.ts";
+import type { Run } from "./run.ts";
 import type { Subject } from "./subject.ts";
 
 /** The environment that lets a command use another local zs3 as its remote. */
@@ -13,6 +15,14 @@ export const REMOTE_ENVIRONMENT = {
   ZS3_REMOTE_SECRET_KEY: CREDENTIALS.secretKey,
 };
 const WAIT_MS_MAX = 3_600_000;
+
+/** Returns the command of the build that a server runs. */
+export function commandOf(
+  { builds: [zs3, before = zs3] }: Run,
+  subject: Subject,
+): readonly string[] {
+  return (subject.name.endsWith("before") ? before : zs3).command;
+}
 
 /** Runs a command of a build against a server, and returns its output. Throws if it fails. */
 export async function runCommand(
@@ -75,7 +85,7 @@ export function readElement(xml: string, name: string): string {
 }
 
 /** Returns a function that sends a signed request and returns the body. It throws on an error. */
-export function clientOf({ port, credentials }: Subject, service = "s3") {
+export function clientOf({ port, credentials }: Endpoint, service = "s3") {
   const { accessKey: accessKeyId, secretKey: secretAccessKey, region } = credentials;
   const client = new AwsClient({ accessKeyId, secretAccessKey, region, service, retries: 0 });
   return async (method: string, path: string, body?: string | URLSearchParams): Promise<string> => {

@@ -22,6 +22,8 @@ export interface MinioOptions {
   readonly hasMasterKey?: boolean;
   /** Whether MinIO serves HTTPS, without which it refuses SSE-C. */
   readonly isTls?: boolean;
+  /** Whether MinIO serves its console, on the port after that of the S3 API. */
+  readonly hasConsole?: boolean;
   /** Whether the scanner runs every 30 minutes instead of every minute. */
   readonly scansRarely?: boolean;
 }
@@ -70,29 +72,36 @@ export async function findPeers(wanted: "auto" | readonly string[]): Promise<Pee
 export async function startMinio(
   program: string,
   dir: string,
-  { hasMasterKey = false, isTls = false, scansRarely = false }: MinioOptions = {},
+  options: MinioOptions = {},
 ): Promise<Subject> {
-  const port = findFreePorts(1);
-  const certificate = isTls ? makeCertificate() : undefined;
+  const port = findFreePorts(options.hasConsole ? 2 : 1);
+  const certificate = options.isTls ? makeCertificate() : undefined;
   if (certificate !== undefined) {
     await Deno.mkdir(`${dir}/.minio/certs`, { recursive: true });
     await Deno.writeTextFile(`${dir}/.minio/certs/public.crt`, certificate.certificate);
     await Deno.writeTextFile(`${dir}/.minio/certs/private.key`, certificate.privateKey);
   }
   const words = [program, "server", `${dir}/data`, `--address=127.0.0.1:${port}`];
-  const environment = {
+  if (options.hasConsole) words.push(`--console-address=127.0.0.1:${port + 1}`);
+  const child = await listen(port, { words, environment: minioEnvironment(dir, options), dir });
+  const subject = new Subject("minio", port, CREDENTIALS, [child]);
+  subject.caCertificate = certificate?.authority;
+  return subject;
+}
+
+function minioEnvironment(
+  dir: string,
+  { hasMasterKey = false, hasConsole = false, scansRarely = false }: MinioOptions,
+): Record<string, string> {
+  return {
     HOME: dir,
     MINIO_ROOT_USER: CREDENTIALS.accessKey,
     MINIO_ROOT_PASSWORD: CREDENTIALS.secretKey,
     MINIO_UPDATE: "off",
-    MINIO_BROWSER: "off",
+    MINIO_BROWSER: hasConsole ? "on" : "off",
     ...scansRarely && { MINIO_SCANNER_SPEED: "slowest" },
     ...hasMasterKey && { MINIO_KMS_SECRET_KEY: `bench:${randomBytes(32).toString("base64")}` },
   };
-  const child = await listen(port, { words, environment, dir });
-  const subject = new Subject("minio", port, CREDENTIALS, [child]);
-  subject.caCertificate = certificate?.authority;
-  return subject;
 }
 
 async function startVersitygw(program: string, dir: string): Promise<Subject> {

@@ -2,42 +2,66 @@
 
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { crc32 as crc32With, crc64, sha256 } from "hash-wasm";
 import { KiB, MiB } from "../../../src/base/limits.ts";
 import { amzDate, scopeOf, signerOf } from "../../../tests/contract/http_store/signer.ts";
 import { type Header, joinBytes, latin1 } from "../../../tests/support/clients/raw_request.ts";
 import { NO_PAYLOAD, signHeaders } from "../../harness/requests.ts";
 import { singleServers } from "../deployments.ts";
 import type { Suite } from "../operation.ts";
-import type { Session, Task } from "../session.ts";
-import { puts } from "./transfers.ts";
+import { etagOf, requireHeader, type Session, type Task } from "../session.ts";
+import { atTwoSizes, formatSize, UPLOAD_SIZES } from "../sizes.ts";
+import { puts, putsOf } from "./transfers.ts";
 
-const BODY_BYTES = 8 * MiB;
 const CHUNK_BYTES = 8 * KiB;
 const POLICY_MS = 900_000;
 const CRLF = latin1("\r\n");
+/** The checksums in hex, other than the trailer's CRC32. The polynomials are in reversed form. */
+const CHECKSUMS: Readonly<Record<string, (bytes: Uint8Array) => Promise<string>>> = {
+  crc32c: (bytes) => crc32With(bytes, 0x82f63b78),
+  crc64nvme: (bytes) => crc64(bytes, "9a6c9329ac4bc9b5"),
+  sha256,
+};
 
 export const BODIES: Suite = {
   deployment: singleServers(),
   operations: [
-    { name: "put-large", title: "PUT of 8 MiB", count: 20, prepare: puts(BODY_BYTES) },
-    { name: "post", title: "A browser's POST of 8 MiB", count: 20, prepare: posts },
-    {
-      name: "chunks-trailer",
-      title: "8 MiB in chunks of 8 KiB, with a trailer",
-      count: 20,
+    { name: "s3-put-large", title: "PUT of 8 MiB", count: 20, prepare: puts(8 * MiB) },
+    ...atTwoSizes({
+      name: "s3-post",
+      title: (size) => `A browser's POST of ${formatSize(size)}`,
+      ...UPLOAD_SIZES,
+      prepare: posts,
+    }),
+    ...atTwoSizes({
+      name: "s3-chunks-trailer",
+      title: (size) => `${formatSize(size)} in chunks of 8 KiB, with a trailer`,
+      ...UPLOAD_SIZES,
       prepare: putsWithTrailer,
-    },
-    {
-      name: "chunks-signed",
-      title: "8 MiB in signed chunks of 8 KiB",
-      count: 20,
+    }),
+    ...atTwoSizes({
+      name: "s3-chunks-signed",
+      title: (size) => `${formatSize(size)} in signed chunks of 8 KiB`,
+      ...UPLOAD_SIZES,
       prepare: putsOfSignedChunks,
-    },
+    }),
+    ...Object.entries(CHECKSUMS).flatMap(([algorithm, sum]) =>
+      atTwoSizes({
+        name: `s3-checksum-${algorithm}`,
+        title: (size) => `PUT of ${formatSize(size)} with ${algorithm.toUpperCase()}`,
+        ...UPLOAD_SIZES,
+        async prepare(session, sizeBytes) {
+          const payload = session.payload(sizeBytes);
+          const value = Uint8Array.fromHex(await sum(payload.bytes)).toBase64();
+          return putsOf(session, payload, [[`x-amz-checksum-${algorithm}`, value]]);
+        },
+      })
+    ),
   ],
 };
 
 /** Sends the form as Chromium does, with the key taken from the file's name. */
-function posts(session: Session): Task[] {
+function posts(session: Session, sizeBytes: number): Task[] {
   const { bucket, subject: { credentials } } = session;
   const now = new Date();
   const signed = {
@@ -52,7 +76,8 @@ function posts(session: Session): Task[] {
   }));
   const signature = signerOf(credentials, now)(policy);
   const fields = { key: "${filename}", ...signed, policy, "x-amz-signature": signature };
-  const { bytes } = session.payload(BODY_BYTES);
+  const { bytes } = session.payload(sizeBytes);
+  const etag = etagOf(bytes);
   return session.names().map((key) => {
     const boundary = `----WebKitFormBoundary${session.name().padEnd(16, "A").slice(0, 16)}`;
     const start = `--${boundary}\r\nContent-Disposition: form-data; name=`;
@@ -60,12 +85,16 @@ function posts(session: Session): Task[] {
       .concat(`${start}"file"; filename="${key}"\r\n\r\n`).join("\r\n");
     const headers = { "content-type": `multipart/form-data; boundary=${boundary}` };
     const pieces = [latin1(head), bytes, latin1(`\r\n--${boundary}--\r\n`)];
-    return () => session.fetch(`/${bucket}`, { method: "POST", headers, body: joinBytes(pieces) });
+    return async () => {
+      const init = { method: "POST", headers, body: joinBytes(pieces) };
+      requireHeader(await session.fetch(`/${bucket}`, init), "etag", etag);
+    };
   });
 }
 
-function putsWithTrailer(session: Session): Task[] {
-  const { bytes } = session.payload(BODY_BYTES);
+function putsWithTrailer(session: Session, sizeBytes: number): Task[] {
+  const { bytes } = session.payload(sizeBytes);
+  const etag = etagOf(bytes);
   const sum = Uint8Array.fromHex(crc32(bytes).toString(16).padStart(8, "0")).toBase64();
   const pieces = chunksOf(bytes).flatMap((chunk) => frame(chunk));
   const payload = {
@@ -73,12 +102,15 @@ function putsWithTrailer(session: Session): Task[] {
     sha256: "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
   };
   const headers: Header[] = [...chunkedHeaders(bytes), ["x-amz-trailer", "x-amz-checksum-crc32"]];
-  return session.names().map((key) => () => session.send("PUT", key, { payload, headers }));
+  return session.names().map((key) => async () =>
+    requireHeader(await session.send("PUT", key, { payload, headers }), "etag", etag)
+  );
 }
 
-function putsOfSignedChunks(session: Session): Task[] {
+function putsOfSignedChunks(session: Session, sizeBytes: number): Task[] {
   const { subject } = session;
-  const { bytes } = session.payload(BODY_BYTES);
+  const { bytes } = session.payload(sizeBytes);
+  const etag = etagOf(bytes);
   const chunks = [...chunksOf(bytes), NO_PAYLOAD.bytes];
   const hashes = chunks.map((chunk) => hash("sha256", chunk));
   const encode = (signatureOf: (index: number) => string) =>
@@ -88,7 +120,7 @@ function putsOfSignedChunks(session: Session): Task[] {
     bytes: encode(() => NO_PAYLOAD.sha256),
     sha256: "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
   };
-  return session.names().map((key) => () => {
+  return session.names().map((key) => async () => {
     const now = new Date();
     const draft = session.draft("PUT", key, { payload, headers: chunkedHeaders(bytes) });
     const headers = signHeaders(draft, subject, now);
@@ -98,7 +130,7 @@ function putsOfSignedChunks(session: Session): Task[] {
     const body = encode((at) =>
       last = sign([start, last, NO_PAYLOAD.sha256, hashes[at]].join("\n"))
     );
-    return session.fetch(draft.path, { method: "PUT", headers, body });
+    requireHeader(await session.fetch(draft.path, { method: "PUT", headers, body }), "etag", etag);
   });
 }
 
