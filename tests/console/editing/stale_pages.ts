@@ -1,6 +1,7 @@
 /** Tests that an editor that was left open overwrites nothing, and keeps the user's input. */
 
 import { assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
+import { readdirSync } from "node:fs";
 import { memberPolicy } from "../../../src/api/access/member_users.ts";
 import { allow, policy } from "../../support/clients/actions.ts";
 import { ROOT } from "../../support/clients/console_browsers.ts";
@@ -184,6 +185,55 @@ export async function testSuspendedRestores(step, user): Promise<void> {
     await press("Overwrite");
     await sees("Version restored");
     assertEquals(await user.anonymous("GET", "/paused/d.txt"), 403);
+  });
+}
+
+export async function testLongSelections(step, user): Promise<void> {
+  const { server, press, fill, seesDialogs } = user;
+
+  await step("files whose keys exceed 64 KiB in total are moved and deleted", async () => {
+    const path = `${"x".repeat(240)}/`.repeat(4);
+    const count = async (prefix) =>
+      (await user.read(`/long?prefix=${prefix}`)).split("<Key>").length - 1;
+    await server.must("PUT", "/long");
+    for (let at = 0; at < 70; at++) await server.must("PUT", `/long/old/${path}${at}.txt`, "a");
+    await user.open("objects/long/", "old");
+    await user.select("old/");
+    await press("Rename");
+    await fill("New name", "new");
+    await press("Rename");
+    await seesDialogs(0);
+    assertEquals(await count("new/"), 70);
+    await user.open(`objects/long/new/${path}`, "1.txt");
+    await press("Select all");
+    await user.sees("70 selected");
+    await user.remove();
+    assertEquals(await count(""), 0);
+  });
+}
+
+/** Needs a server without a copy, so that the restore reads the bucket's versions. */
+export async function testExcludedRestore(step, user, dataDir: string): Promise<void> {
+  const { server, press, sees } = user;
+
+  await step("a restore saves the version that it displaces under an exclusion", async () => {
+    await server.must("PUT", "/excluded");
+    await server.must("PUT", "/excluded/a.txt", "first");
+    await server.must("PUT", "/excluded?versioning", versioningOf("Enabled"));
+    await server.must("PUT", "/excluded/a.txt", "second");
+    await server.must("DELETE", "/excluded/a.txt");
+    const exclusion = "</Status><ExcludedPrefixes><Prefix>a</Prefix></ExcludedPrefixes>";
+    const setting = versioningOf("Enabled").replace("</Status>", exclusion);
+    await server.must("PUT", "/excluded?versioning", setting);
+    await user.open("objects/excluded/?key=a.txt", "Versions");
+    await press("Restore this file", "Restore");
+    await sees("1 file restored");
+    assertEquals(await user.read("/excluded/a.txt"), "second");
+    const folder = `${dataDir}/.replaced`;
+    const saved = readdirSync(folder, { recursive: true, withFileTypes: true })
+      .filter((it) => it.isFile())
+      .map((it) => Deno.readTextFileSync(`${it.parentPath}/${it.name}`));
+    assertEquals(saved.includes("first"), true);
   });
 }
 

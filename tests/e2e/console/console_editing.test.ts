@@ -11,7 +11,12 @@ import { openAdministrator } from "../../console/editing/administrator.ts";
 import { testConsequences } from "../../console/editing/consequences.ts";
 import { testExclusions, testInForce } from "../../console/editing/in_force.ts";
 import { testRichSettings } from "../../console/editing/rich_settings.ts";
-import { testStalePages, testSuspendedRestores } from "../../console/editing/stale_pages.ts";
+import {
+  testExcludedRestore,
+  testLongSelections,
+  testStalePages,
+  testSuspendedRestores,
+} from "../../console/editing/stale_pages.ts";
 import { BROWSERS, ENVIRONMENT } from "../../support/clients/console_browsers.ts";
 import { DESKTOP, stepsOf } from "../../support/clients/console_visit.ts";
 import { Program } from "../../support/programs/program.ts";
@@ -32,6 +37,8 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     const step = stepsOf(t);
     await testExclusions(step, user);
     await testSuspendedRestores(step, user);
+    await testLongSelections(step, user);
+    await testExcludedRestore(step, user, program.dataDir);
     await user.server.replication({}, "add", "--all", `--to=${mirror}`, "--keep=30d");
     await testInForce(step, user);
     await testConsequences(step, user, { folder, mirror });

@@ -4,9 +4,12 @@ import type { Consequences, PlannedAction } from "../../../api/console/consequen
 import type { PublicAccessReport, PublicGrant } from "../../../api/console/public_access.ts";
 import { counted } from "../parts/format.ts";
 import { client } from "./client.ts";
-import { inBatches } from "./objects.ts";
+import { splitKeys } from "./objects.ts";
 
 export type { Consequences, PlannedAction, PublicAccessReport, PublicGrant };
+
+/** The size of one request's keys, which is below the server's limit of 64 KiB for the request. */
+const BATCH_BYTES_MAX = 56_000;
 
 /** With `checksObjects`, the server also reads the ACLs of the objects, which takes longer. */
 export function readPublicAccess(
@@ -35,7 +38,7 @@ export async function findVersionLoss(
   keys: readonly string[],
 ): Promise<readonly string[] | undefined> {
   let count = 0;
-  for (const batch of inBatches(keys)) {
+  for (const batch of splitKeys(keys, BATCH_BYTES_MAX)) {
     const { lostVersions } = await readConsequences({ action: "overwrite", bucket, keys: batch });
     if (lostVersions === undefined) return undefined;
     count += lostVersions;

@@ -189,6 +189,21 @@ export function* inBatches<Item>(items: readonly Item[]): Generator<readonly Ite
   }
 }
 
+/** Splits keys into lists whose JSON exceeds `bytesMax` by at most one key. */
+export function* splitKeys(keys: readonly string[], bytesMax: number): Generator<string[]> {
+  const encoder = new TextEncoder();
+  const batch: string[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    batch.push(key);
+    bytes += encoder.encode(`${JSON.stringify(key)},`).length;
+    if (bytes < bytesMax) continue;
+    yield batch.splice(0);
+    bytes = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
+
 /** Deletes objects in batches. Returns those that the server refused. */
 export async function deleteObjects(
   bucket: string,

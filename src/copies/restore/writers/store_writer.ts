@@ -245,11 +245,13 @@ export class StoreWriter implements Writer {
     { action, saves, acl }: Change,
     body: Body,
   ): Promise<string | void> {
-    const { store, preserve } = this.#options;
+    const { store, bucket, preserve } = this.#options;
     const successor = object && { info: object.info, hasContentOf: () => Promise.resolve(false) };
     const save = async (target: VersionAddress = address): Promise<void> => {
-      // While versioning is suspended, a write also destroys a noncurrent null version.
-      const mayHideOne = this.#options.bucket.versioning === "Suspended";
+      // A write that versioning does not cover also destroys a noncurrent null version.
+      const isNullCurrent = old !== undefined && versionIdOf(old) === NULL_VERSION;
+      const mayHideOne = bucket.versioning === "Suspended" ||
+        (!isNullCurrent && isExcludedFromVersioning(bucket, address.key));
       if (saves || mayHideOne) await preserve(target, successor);
     };
     const condition: WriteCondition = old === undefined

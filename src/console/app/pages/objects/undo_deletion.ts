@@ -5,6 +5,7 @@
 
 import type { Reach } from "../../../../api/admin/past_endpoints.ts";
 import { readVersioning } from "../../api/bucket_settings.ts";
+import { splitKeys } from "../../api/objects.ts";
 import { readEvents } from "../../api/restore.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted, formatCount } from "../../parts/format.ts";
@@ -111,7 +112,7 @@ async function undelete(
   };
   const tally: Tally = { added: 0, newer: 0 };
   let previewed = 0;
-  for (const undeletes of splitKeys(keys)) {
+  for (const undeletes of splitKeys(keys, BATCH_BYTES_MAX)) {
     const subjects = new Set(undeletes.map((key) => `${selection.bucket}/${key}`));
     for await (const events of readEvents("restore", { ...order, undeletes }, signal)) {
       previewed += events.filter((it) => it.kind === "change" && it.action === "added").length;
@@ -138,18 +139,4 @@ function findVisited({ entries }: Selection): readonly { path: string }[] | unde
   const isCovered = (path: string) =>
     entries.some(({ key }) => key !== path && path.startsWith(key.replace(/\/?$/, "/")));
   return entries.filter(({ key }) => !isCovered(key)).map(({ key }) => ({ path: key }));
-}
-
-function* splitKeys(keys: readonly string[]): Generator<string[]> {
-  const encoder = new TextEncoder();
-  const batch: string[] = [];
-  let bytes = 0;
-  for (const key of keys) {
-    batch.push(key);
-    bytes += encoder.encode(`${JSON.stringify(key)},`).length;
-    if (bytes < BATCH_BYTES_MAX) continue;
-    yield batch.splice(0);
-    bytes = 0;
-  }
-  if (batch.length > 0) yield batch;
 }
