@@ -633,7 +633,8 @@ for (const isRemoved of [false, true]) {
       for (const text of "abcd") await write(text).then(settle);
       await world.stop();
       await Deno.writeFile(`${world.mirror}/.filler`, new Uint8Array(96 << 20)).catch(() => {});
-      await world.start();
+      // A drill may report content as lost while it expires on a full disk, until the next verify.
+      await world.start("--drill-interval=off");
       await write("last");
       await world.until(({ problems }) => /cannot be written/.test(problems), "an alert");
       world.clock.advance(2 * HOUR);

@@ -33,8 +33,8 @@ export async function openAgingCopies() {
     stack,
     server: undefined,
     copies: [mirror, `${target.url}/copy`],
-    async start() {
-      world.server = await startSource({ dataDir, buckets: [`photos:dir=${folder}`] });
+    async start(...flags: string[]) {
+      world.server = await startSource({ dataDir, flags, buckets: [`photos:dir=${folder}`] });
     },
     async stop() {
       await world.server?.[Symbol.asyncDispose]();
