@@ -3,7 +3,7 @@
  * to the garbage collector, a download at full speed accumulates about 70 MB of them per thread.
  */
 
-import { nextTurn } from "../async/concurrency.ts";
+import { nextTurn, pollIfDue } from "../async/concurrency.ts";
 import { systemTimers } from "../async/timers.ts";
 import { Turns } from "../async/turns.ts";
 import { ByteReader } from "../bytes.ts";
@@ -26,6 +26,8 @@ const DISCARDED_CHUNKS_PER_TURN = 4;
 /** The most reads in progress among the sources that take turns, and the length of a turn. */
 export const READS_MAX = 32;
 const READ_TURN_MS = 500;
+/** The longest pause of those reads for other requests. It must end before the turn does. */
+const READ_PAUSE_MS_MAX = READ_TURN_MS / 2;
 
 /** A source of a known number of bytes. */
 export interface ChunkSource {
@@ -174,10 +176,17 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
     return isReady ? pull() : this.#inTurn(pull);
   }
 
-  /** A reader that waits for its turn has no buffer yet. */
+  /**
+   * Runs the read in its turn. A reader that waits has no buffer yet. A crowd always has reads
+   * ready, which makes every iteration of the event loop long. A call to a peer needs many
+   * iterations and would time out, so the crowd pauses regularly to let short ones run.
+   */
   #inTurn(read: () => Promise<void>): Promise<void> {
     if (!this.#source.takesTurns || openReaders <= READS_MAX) return read();
-    return reads.run(1, () => this.#isOpen ? read() : undefined);
+    return reads.run(1, async () => {
+      await pollIfDue(READ_PAUSE_MS_MAX);
+      if (this.#isOpen) await read();
+    });
   }
 
   async #preload(): Promise<void> {

@@ -1,12 +1,14 @@
 // Tags: own-process
 
-/** Tests that listings, unread responses, copies and archives stay in their shares of memory. */
+/** Tests that downloads, listings, responses, copies and archives stay in their shares. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { packTar } from "modern-tar";
 import { PAGE_BYTES, PAGE_TURN_MS, ReplyMemory } from "../../../src/api/admission/reply_memory.ts";
 import { Reply } from "../../../src/api/protocol/reply.ts";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { S3Error } from "../../../src/base/errors.ts";
+import { openChunkStream, READS_MAX } from "../../../src/base/http/chunk_stream.ts";
 import { KiB, MiB } from "../../../src/base/limits.ts";
 import { memoryFor, setMemoryBudget } from "../../../src/base/memory.ts";
 import { FileBlobs } from "../../../src/standalone/objects/file_blobs.ts";
@@ -145,4 +147,33 @@ Deno.test("Zstandard archives are extracted in turn, and a huge window is refuse
   assertEquals(await Promise.all(["a", "b", "c"].map((name) => put(name, 23))), Array(3).fill());
   assertEquals(mostPuts(), 1);
   assertEquals(await put("d", 27), "InvalidRequest");
+});
+
+Deno.test("work of many short steps does not wait for a crowd of downloads at each", async () => {
+  const { now } = performance;
+  using _restore = { [Symbol.dispose]: () => void (performance.now = now) };
+  const startMs = performance.now();
+  let reads = 0;
+  performance.now = () => startMs + reads; // Each read takes a millisecond, and nothing else does.
+  const size = 10 * 64 * KiB;
+  const read = async (buffer: Uint8Array) => {
+    await nextTurn();
+    reads++;
+    return buffer.length;
+  };
+  const downloads = Array
+    .from(
+      { length: 3 * READS_MAX },
+      () => openChunkStream({ size, takesTurns: true, read, close() {} }),
+    )
+    .map(async (stream) => {
+      let bytes = 0;
+      for await (const chunk of stream) bytes += chunk.length;
+      return bytes;
+    });
+  // The steps stand for a call to a peer, which needs many iterations of the event loop.
+  for (let step = 0; step < 25; step++) await nextTurn();
+  const readsMeanwhile = reads;
+  assertEquals(new Set(await Promise.all(downloads)), new Set([size]));
+  assert(readsMeanwhile <= 3 * READS_MAX, `${readsMeanwhile} reads came first`);
 });
