@@ -14,6 +14,8 @@ const BUDGET_SCALE_MIN = 1 / 8;
 const BUDGET_SCALE_MAX = 8;
 // Up to this budget, bodies get smaller buffers and no MD5 worker.
 export const TIGHT_BUDGET_BYTES = 256 * MiB;
+// The longest wait of a copy or an archive for its share. One holder may need minutes.
+export const SHARE_WAIT_MS_MAX = 15 * 60_000;
 
 /**
  * The shares of the usual budget for buffers whose number clients decide. Request bodies have

@@ -23,8 +23,10 @@ import {
 import { withReplication } from "./rules/replication_queue.ts";
 import * as rules from "./rules/changes.ts";
 import { Semaphore } from "../base/async/semaphore.ts";
+import { systemTimers } from "../base/async/timers.ts";
+import { S3Error } from "../base/errors.ts";
 import { MiB } from "../base/limits.ts";
-import { memoryFor } from "../base/memory.ts";
+import { memoryFor, SHARE_WAIT_MS_MAX } from "../base/memory.ts";
 import { INLINE_BODY_BYTES_MAX } from "./hashed_body.ts";
 import { checkCondition } from "./rules/condition.ts";
 
@@ -48,9 +50,14 @@ export class StoreCore<Blob> {
     this.encryptedBlobs = new EncryptedBlobs(blobs, masterKeys);
   }
 
-  /** Waits for the memory to copy `size` bytes through buffers. A small copy never waits. */
+  /**
+   * Waits for the memory to copy `size` bytes through buffers. A small copy never waits. Throws
+   * SlowDown if the wait is too long.
+   */
   async takeCopyTurn(size: number): Promise<Disposable | undefined> {
-    return size > INLINE_BODY_BYTES_MAX ? await this.#copying.acquireUpTo(COPY_BYTES) : undefined;
+    if (size <= INLINE_BODY_BYTES_MAX) return undefined;
+    const late = () => new S3Error("SlowDown");
+    return await this.#copying.acquireWithin(COPY_BYTES, systemTimers, SHARE_WAIT_MS_MAX, late);
   }
 
   /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */

@@ -1,3 +1,5 @@
+import type { Timers } from "./timers.ts";
+
 const SHARED_POLL_MS = 10; // the polling interval of a semaphore that threads share
 
 interface Waiter {
@@ -43,6 +45,18 @@ export class Semaphore {
   /** Works like `acquire`, but an amount that exceeds the total acquires the total. */
   acquireUpTo(amount: number, signal?: AbortSignal): Promise<Disposable> {
     return this.acquire(Math.min(amount, this.total), signal);
+  }
+
+  /** Works like `acquireUpTo`, but rejects with the result of `late` after waiting for `ms`. */
+  acquireWithin(
+    amount: number,
+    timers: Timers,
+    ms: number,
+    late: () => Error,
+  ): Promise<Disposable> {
+    const waiting = new AbortController();
+    const cancel = timers.after(ms, () => waiting.abort(late()));
+    return this.acquireUpTo(amount, waiting.signal).finally(cancel);
   }
 
   /**

@@ -7,10 +7,11 @@ import { packTar } from "modern-tar";
 import { PAGE_BYTES, PAGE_TURN_MS, ReplyMemory } from "../../../src/api/admission/reply_memory.ts";
 import { Reply } from "../../../src/api/protocol/reply.ts";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
+import { systemTimers } from "../../../src/base/async/timers.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { openChunkStream, READS_MAX } from "../../../src/base/http/chunk_stream.ts";
 import { KiB, MiB } from "../../../src/base/limits.ts";
-import { memoryFor, setMemoryBudget } from "../../../src/base/memory.ts";
+import { memoryFor, setMemoryBudget, SHARE_WAIT_MS_MAX } from "../../../src/base/memory.ts";
 import { FileBlobs } from "../../../src/standalone/objects/file_blobs.ts";
 import { Staging } from "../../../src/store/staging.ts";
 import { COPY_BYTES } from "../../../src/store/store_core.ts";
@@ -147,6 +148,39 @@ Deno.test("Zstandard archives are extracted in turn, and a huge window is refuse
   assertEquals(await Promise.all(["a", "b", "c"].map((name) => put(name, 23))), Array(3).fill());
   assertEquals(mostPuts(), 1);
   assertEquals(await put("d", 27), "InvalidRequest");
+});
+
+Deno.test("a copy or an archive that waits too long for its share gets SlowDown", async () => {
+  const server = await openTestServer();
+  const send = server.as("admin");
+  await send("PUT", "/bkt");
+  await send("PUT", "/bkt/source", { body: patternBytes(100 * KiB) });
+  const { after } = systemTimers;
+  using _restore = { [Symbol.dispose]: () => void (systemTimers.after = after) };
+  systemTimers.after = (ms, callback) => after(ms === SHARE_WAIT_MS_MAX ? 0 : ms, callback);
+  /** Sends one request more than fit, and holds the others in `method` until it is answered. */
+  const overfill = async (target, method: string, fitting: number, options) => {
+    const original = target[method];
+    const replies = Array.from(
+      { length: fitting + 1 },
+      (_, n) => send("PUT", `/bkt/${n}`, options),
+    );
+    const first = Promise.race(replies);
+    target[method] = function (...values) {
+      return first.then(() => original.apply(this, values));
+    };
+    const codes = (await Promise.all(replies)).flatMap(({ code }) => code ?? []);
+    target[method] = original;
+    assertEquals(codes, ["SlowDown"]);
+  };
+  await overfill(FileBlobs.prototype, "write", memoryFor("copies") / COPY_BYTES, {
+    headers: { "x-amz-copy-source": "bkt/source", "x-amz-checksum-algorithm": "SHA256" },
+  });
+  const header = { name: "entry", type: "file", size: 1 };
+  await overfill(server.store, "put", memoryFor("archives") / MiB, {
+    body: await packTar([{ header, data: Uint8Array.of(1) }]),
+    headers: { "x-amz-meta-snowball-auto-extract": "true" },
+  });
 });
 
 Deno.test("work of many short steps does not wait for a crowd of downloads at each", async () => {

@@ -7,12 +7,13 @@
  * written, so an invalid archive changes nothing.
  */
 
-import { invalidRequest } from "../../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../../base/errors.ts";
 import { allSettled, pollIfDue, TimeSlice } from "../../../base/async/concurrency.ts";
 import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { decompressorBytes } from "../../../base/archive/decompress.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
-import { memoryFor } from "../../../base/memory.ts";
+import { systemTimers } from "../../../base/async/timers.ts";
+import { memoryFor, SHARE_WAIT_MS_MAX } from "../../../base/memory.ts";
 import { readArchive, skipEntry } from "../../../base/archive/read_archive.ts";
 import { LIMITS, MiB } from "../../../base/limits.ts";
 import type { ObjectStore, PutRequest } from "../../../store/object_store.ts";
@@ -57,14 +58,19 @@ export const putArchive: ObjectHandler = async (call) => {
   return new Reply(null, { headers: { ETag: quote(archive.digest.md5), ...checksums } });
 };
 
-/** Waits for the memory to extract the archive, which does not depend on the archive's size. */
+/**
+ * Waits for the memory to extract the archive, which does not depend on the archive's size. Throws
+ * SlowDown if the wait is too long.
+ */
 async function reserveExtraction(archive: StagedBody): Promise<Disposable> {
   let bytes = ARCHIVE_BATCH_BYTES;
   for await (const first of archive.read()) {
     bytes += decompressorBytes(first);
     break;
   }
-  return await (extractions ??= new Semaphore(memoryFor("archives"))).acquireUpTo(bytes);
+  extractions ??= new Semaphore(memoryFor("archives"));
+  const late = () => new S3Error("SlowDown");
+  return await extractions.acquireWithin(bytes, systemTimers, SHARE_WAIT_MS_MAX, late);
 }
 
 /**
