@@ -55,7 +55,9 @@ async function runSeed({ center, boxes }: Fleet, seed: number): Promise<void> {
     const log = Deno.readTextFileSync(`${machine.dir}/log`).slice(-LOG_CHARS_MAX);
     return status === "fulfilled" ? [] : [`${name}: ${reason}`, ...lives[at].story, log];
   });
-  assert(failures.length === 0, [`replay with ZS3_TEST_SEED=${seed}`, ...failures].join("\n"));
+  // Deno prints the errors of steps only when the whole test has ended.
+  if (failures.length > 0) printLine(Deno.stdout, failures.join("\n"));
+  assert(failures.length === 0, `${failures[0]}\nreplay with ZS3_TEST_SEED=${seed}`);
   const total = (count) => lives.reduce((sum, life) => sum + count(life), 0);
   printLine(
     Deno.stdout,

@@ -73,7 +73,8 @@ export class BoxLife {
 
   /** Gives the box an empty disk and a correct clock, and empties its prefix at the center. */
   async #reset(): Promise<void> {
-    const { name, machine } = this.#box;
+    const { name, machine, api } = this.#box;
+    api.clockOffsetMs = 0; // A failed seed may have ended with a late clock.
     const empty = `rm -rf ${DISK}/*; echo +0 >${CLOCK_FILE}; : >"$1/log"`;
     await machine.shell(`systemctl stop zs3; ${empty}`, machine.dir);
     for (const key of (await this.#listCopies()).keys()) {
