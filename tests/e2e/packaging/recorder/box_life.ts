@@ -115,7 +115,9 @@ export class BoxLife {
     );
     let upload = await this.#upload();
     for (; upload.status !== undefined; upload = await this.#upload()) {
-      if (upload.status === 200) this.recordings.push(upload.recording);
+      const { recording, status, text } = upload;
+      if (status === 200) this.recordings.push(recording);
+      else assert(status === 507 && this.#isDiskFull, `${recording.key}: ${status} ${text}`);
     }
     await killing;
     api.clockOffsetMs = clockOffsetMs;
