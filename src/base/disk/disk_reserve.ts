@@ -97,6 +97,11 @@ export class DiskReserve {
     this.#grantedBytes += bytes;
   }
 
+  /** Makes the next check measure the disk, which another program can fill within milliseconds. */
+  forgetMeasurement(): void {
+    this.#measuredAt = -Infinity;
+  }
+
   /** Returns whether `reserves` times the reserve would remain free after writing `bytes`. */
   #fits(bytes: number, reserves: number): boolean {
     return this.#freeBytes - bytes >= reserves * this.bytes &&

@@ -99,6 +99,8 @@ export class CacheRoom implements DiskRoom {
     // Eviction itself may write to the system bucket, and would wait for itself.
     if (bucket === SYSTEM_BUCKET || !this.isUsed) return;
     const { folders } = this.#options;
+    // A recorder that relied on an earlier measurement would fail to write instead of making room.
+    if (this.#findRecorder(bucket)) await look(() => folders.reserveOf(bucket).forgetMeasurement());
     const findShortfall = () =>
       look(() => folders.reserveOf(bucket).findShortfall(sizeBytes, this.reservesOf(bucket)));
     if (sizeBytes > MARGIN_BYTES && await findShortfall() > 0) {

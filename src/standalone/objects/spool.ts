@@ -125,6 +125,8 @@ export class Spool {
     this.#written += bytes.length;
     if (this.#written > this.#place.sizeMax) throw new S3Error("IncompleteBody");
     const { reserve, reserves, makeRoom } = this.#options;
+    // Only a recorder leaves no reserve. It must notice a log that fills the disk during an upload.
+    if (reserves === 0) reserve.forgetMeasurement();
     if (await look(() => isShortOfRoom(reserve, bytes.length))) await makeRoom?.(bytes.length);
     await look(() => reserve.require(bytes.length, reserves));
     this.#writing = file.write(bytes);
