@@ -210,84 +210,98 @@ async function writeObject(server, random, writer, reader) {
   return { ...object, at, source, url: `${server.url}/bkt/${key}?${object.query}` };
 }
 
-for (const seed of seedsToRun([1, 2])) {
-  const lacksSums = seed % 2 === 0;
-  Deno.test(`no damaged byte leaves, ${lacksSums ? "without" : "with"} sums: seed ${seed}`, async () => {
-    const random = new SeededRandom(seed);
-    await using dir = await TempDir.make();
-    const mirror = `${dir.path}/mirror`;
-    const flags = [
-      `--replicate=*=${mirror}`,
-      "--buckets=bkt:public",
-      "--website-domain=site.localhost",
-    ];
-    await using server = await ScrubbedServer.start(`${dir.path}/data`, ...flags);
-    const index = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
-    await server.put("/bkt?website", `<WebsiteConfiguration>${index}</WebsiteConfiguration>`);
-    await server.enableVersioning();
-    const Action = ["s3:GetObject", "s3:PutObject"];
-    const Statement = [{ Effect: "Allow", Principal: "*", Action, Resource: "arn:aws:s3:::bkt/*" }];
-    await server.send("PUT", "/bkt?policy", {
-      body: JSON.stringify({ Version: "2012-10-17", Statement }),
-    });
-    const objects = [];
-    for (const writer of Object.keys(WRITERS)) {
-      for (const reader of Object.keys(READERS)) {
-        objects.push({ ...await writeObject(server, random, writer, reader), lacksSums });
-      }
+const SUBJECTS = {
+  "no damaged byte leaves": damageObjects,
+  "a damaged entry of a cache is a miss in every protocol": damageCache,
+};
+for (const [name, run] of Object.entries(SUBJECTS)) {
+  const seeds = seedsToRun([1, 2]);
+  Deno.test(name, async (t) => {
+    for (const seed of seeds) {
+      const lacksSums = seed % 2 === 0;
+      await t.step(
+        `${lacksSums ? "without" : "with"} sums: seed ${seed}`,
+        () => run(seed, lacksSums),
+      );
     }
-    await untilCopied(server.url);
-    const current = objects.filter(({ query }) => query === "");
-    await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
-    expectFaults(/is damaged|bytes of .* are damaged|Website .* 500/);
-    for (const object of objects) {
-      const { at, file, isEncrypted, key, reader } = object;
-      // Each encrypted chunk of 64 KiB lies between a nonce of 12 bytes and a tag of 16.
-      await flipByte(`${server.dataDir}/${file}`, isEncrypted ? at + 12 + 28 * (at >> 16) : at);
-      await READERS[reader](object, random).catch((cause) => {
-        throw new Error(`${key} has ${object.bytes.length} bytes, damaged at ${at}`, { cause });
-      });
-    }
-    await server.untilDamaged(...objects.filter(({ query }) => query).map(({ key }) => key));
-    for (const { key, bytes, keyHeaders: headers } of current) {
-      const reply = await server.send("GET", `/bkt/${key}`, { headers });
-      assertEquals(md5(reply.bytes), md5(bytes), key);
-    }
-    assertEquals((await server.status()).scrub.repairedCount, current.length);
   });
+}
 
-  Deno.test(`a damaged entry of a cache is a miss in every protocol: seed ${seed}`, async () => {
-    const random = new SeededRandom(seed);
-    await using dir = await TempDir.make();
-    await using server = await ScrubbedServer.start(dir.path);
-    const port = `--port=${new URL(server.url).port}`;
-    const created = await runInProcess(["cache", "create", "ci", "--size=1G", "--json", port]);
-    const headers = { authorization: `Bearer ${JSON.parse(created.output).writeToken}` };
-    const writers = {
-      token: (path, body) =>
-        receive(new Request(server.url + path, { method: "PUT", body, headers })),
-      put: (path, bytes) => server.put(path, bytes),
-      parts: (path, bytes) => server.putInParts(path, [bytes]),
-    };
-    const entries = [];
-    for (const folder of ["plain", "v1/cache", "v8/artifacts", "cas"]) {
-      for (const write of Object.values(writers)) {
-        const bytes = patternBytes(1 + random.below(random.pick([2e5, 2e6])), entries.length);
-        const path = `/ci/${folder}/${hash("sha256", bytes)}`;
-        await write(path, bytes);
-        const { received } = await receive(new Request(server.url + path, { headers }));
-        assert(received.equals(bytes), path);
-        entries.push({ path, at: random.below(bytes.length) });
-      }
-    }
-    await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
-    for (const { path, at } of entries) {
-      await flipByte(server.dataDir + path, at);
-      const request = random.pick([
-        new Request(server.url + path, { headers }),
-        await signer.sign(server.url + path, { headers: { range: `bytes=${at}-${at}` } }),
-      ]);
-      assertEquals((await receive(request)).status, 404, `${path}, damaged at ${at}`);
-    }
+async function damageObjects(seed, lacksSums) {
+  const random = new SeededRandom(seed);
+  await using dir = await TempDir.make();
+  const mirror = `${dir.path}/mirror`;
+  const flags = [
+    `--replicate=*=${mirror}`,
+    "--buckets=bkt:public",
+    "--website-domain=site.localhost",
+  ];
+  await using server = await ScrubbedServer.start(`${dir.path}/data`, ...flags);
+  const index = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
+  await server.put("/bkt?website", `<WebsiteConfiguration>${index}</WebsiteConfiguration>`);
+  await server.enableVersioning();
+  const Action = ["s3:GetObject", "s3:PutObject"];
+  const Statement = [{ Effect: "Allow", Principal: "*", Action, Resource: "arn:aws:s3:::bkt/*" }];
+  await server.send("PUT", "/bkt?policy", {
+    body: JSON.stringify({ Version: "2012-10-17", Statement }),
   });
+  const objects = [];
+  for (const writer of Object.keys(WRITERS)) {
+    for (const reader of Object.keys(READERS)) {
+      objects.push({ ...await writeObject(server, random, writer, reader), lacksSums });
+    }
+  }
+  await untilCopied(server.url);
+  const current = objects.filter(({ query }) => query === "");
+  await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
+  expectFaults(/is damaged|bytes of .* are damaged|Website .* 500/);
+  for (const object of objects) {
+    const { at, file, isEncrypted, key, reader } = object;
+    // Each encrypted chunk of 64 KiB lies between a nonce of 12 bytes and a tag of 16.
+    await flipByte(`${server.dataDir}/${file}`, isEncrypted ? at + 12 + 28 * (at >> 16) : at);
+    await READERS[reader](object, random).catch((cause) => {
+      throw new Error(`${key} has ${object.bytes.length} bytes, damaged at ${at}`, { cause });
+    });
+  }
+  await server.untilDamaged(...objects.filter(({ query }) => query).map(({ key }) => key));
+  for (const { key, bytes, keyHeaders: headers } of current) {
+    const reply = await server.send("GET", `/bkt/${key}`, { headers });
+    assertEquals(md5(reply.bytes), md5(bytes), key);
+  }
+  assertEquals((await server.status()).scrub.repairedCount, current.length);
+}
+
+async function damageCache(seed, lacksSums) {
+  const random = new SeededRandom(seed);
+  await using dir = await TempDir.make();
+  await using server = await ScrubbedServer.start(dir.path);
+  const port = `--port=${new URL(server.url).port}`;
+  const created = await runInProcess(["cache", "create", "ci", "--size=1G", "--json", port]);
+  const headers = { authorization: `Bearer ${JSON.parse(created.output).writeToken}` };
+  const writers = {
+    token: (path, body) =>
+      receive(new Request(server.url + path, { method: "PUT", body, headers })),
+    put: (path, bytes) => server.put(path, bytes),
+    parts: (path, bytes) => server.putInParts(path, [bytes]),
+  };
+  const entries = [];
+  for (const folder of ["plain", "v1/cache", "v8/artifacts", "cas"]) {
+    for (const write of Object.values(writers)) {
+      const bytes = patternBytes(1 + random.below(random.pick([2e5, 2e6])), entries.length);
+      const path = `/ci/${folder}/${hash("sha256", bytes)}`;
+      await write(path, bytes);
+      const { received } = await receive(new Request(server.url + path, { headers }));
+      assert(received.equals(bytes), path);
+      entries.push({ path, at: random.below(bytes.length) });
+    }
+  }
+  await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
+  for (const { path, at } of entries) {
+    await flipByte(server.dataDir + path, at);
+    const request = random.pick([
+      new Request(server.url + path, { headers }),
+      await signer.sign(server.url + path, { headers: { range: `bytes=${at}-${at}` } }),
+    ]);
+    assertEquals((await receive(request)).status, 404, `${path}, damaged at ${at}`);
+  }
 }
