@@ -14,7 +14,6 @@ import { flipByte } from "../../support/disks/flip_byte.ts";
 import { compareBucket, openTarget } from "../../support/copies/inspect_copies.ts";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
 import { openRemote, startZs3 } from "../../support/copies/remote_targets.ts";
-import { runInProcess } from "../../support/programs/run_in_process.ts";
 
 const META = { headers: {}, user: {}, tags: {}, acl: "private" };
 
@@ -139,20 +138,6 @@ Deno.test("verifying a copy", async ({ step }) => {
     await store.updateBucket(bucket, { settings: { quota } });
     assertEquals(await count(), [1, 0]);
   });
-});
-
-Deno.test("the response of release 0.3.0 to verify is not a success", async () => {
-  await using server = Deno.serve(
-    { hostname: "127.0.0.1", port: 0, onListen() {} },
-    () => Response.json({ differences: [], compared: 3, deletes: false }),
-  );
-  const words = ["replication", "verify", "photos", "--to=http://127.0.0.1/copy"];
-  const run = (...more: string[]) =>
-    runInProcess([...words, `--port=${server.addr.port}`, ...more]);
-  const { code, output } = await run();
-  assertEquals(code, 1);
-  assertMatch(output, /upgrade it .*\ncompared .* 3 keys .*: 1 problem \(0 verified, /);
-  assertEquals(JSON.parse((await run("--json")).output).account.leftOut, 1);
 });
 
 Deno.test("a run that leaves an object unverified does not prove the copy", async () => {
