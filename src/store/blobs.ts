@@ -6,6 +6,7 @@
 
 import { retryOn } from "../base/async/backoff.ts";
 import type { FileAccess } from "../base/disk/files.ts";
+import { S3Error } from "../base/errors.ts";
 import type { BodyMd5 } from "../base/hashes/body_md5.ts";
 import type {
   Body,
@@ -17,6 +18,7 @@ import type {
 } from "./object_store.ts";
 
 const BLOB_ATTEMPTS_MAX = 20; // attempts to use a blob that keeps being replaced
+const CHANGED_ATTEMPTS_MAX = 3; // few, because each attempt may hash the whole file
 
 export interface BlobTarget extends KeyAddress {
   /** The expected length of the body, if known. It is only a hint. */
@@ -117,6 +119,20 @@ export class BlobGone extends Error {
     super("the object was replaced or deleted concurrently");
     this.name = "BlobGone";
   }
+}
+
+/** Another program has changed the file of an open object. A new read gets the new content. */
+export class ChangedWhileRead extends S3Error {
+  constructor() {
+    super("SlowDown", {
+      message: "The object's file was changed while it was being read; try again.",
+    });
+  }
+}
+
+/** Repeats a download that fails with ChangedWhileRead before its response has begun. */
+export function retryOnChange<T>(download: () => Promise<T>): Promise<T> {
+  return retryOn(ChangedWhileRead, CHANGED_ATTEMPTS_MAX, download);
 }
 
 /** Retries the work after BlobGone. Throws SlowDown if the blob keeps being replaced. */

@@ -2,9 +2,9 @@
 
 import { hash as hashAtOnce } from "node:crypto";
 import { look } from "../../base/disk/lookups.ts";
-import { ignoreThrown, S3Error } from "../../base/errors.ts";
+import { ignoreThrown } from "../../base/errors.ts";
 import type { ChunkSource } from "../../base/http/chunk_stream.ts";
-import { BlobGone, type ReadPurpose } from "../../store/blobs.ts";
+import { BlobGone, ChangedWhileRead, type ReadPurpose } from "../../store/blobs.ts";
 import { EtagHash } from "../../store/etag_hash.ts";
 import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
 import { hashFile, hashOpenFile } from "../files/file_hash.ts";
@@ -163,11 +163,9 @@ export class FileVerifier implements RangeVerifier {
     }
   }
 
-  /** Only a verification runs within `retryOnBlobGone`. Other reads are repeated by the client. */
+  /** Only a verification runs within `retryOnBlobGone`. Other reads may have sent bytes. */
   #changedError(): Error {
-    if (this.#purpose === "verification") return new BlobGone();
-    const message = "The object's file was changed while it was being read; try again.";
-    return new S3Error("SlowDown", { message });
+    return this.#purpose === "verification" ? new BlobGone() : new ChangedWhileRead();
   }
 }
 

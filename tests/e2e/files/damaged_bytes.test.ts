@@ -227,6 +227,27 @@ for (const [name, run] of Object.entries(SUBJECTS)) {
   });
 }
 
+Deno.test("a file that was just replaced with the same size and time is judged by one request", async () => {
+  await using dir = await TempDir.make();
+  const folder = `${dir.path}/folder`;
+  Deno.mkdirSync(folder);
+  await using server = await ScrubbedServer.start(
+    `${dir.path}/data`,
+    `--buckets=bkt:dir=${folder}`,
+  );
+  expectFaults(/is damaged|bytes of .* are damaged|GetObject bkt\/file 500/);
+  for (const round of [0, 1]) {
+    const bytes = patternBytes(100_000, round);
+    Deno.writeFileSync(`${dir.path}/draft`, bytes);
+    Deno.utimeSync(`${dir.path}/draft`, 1e9, 1e9);
+    Deno.renameSync(`${dir.path}/draft`, `${folder}/file`);
+    const reply = await server.send("GET", "/bkt/file");
+    // Unless the watcher has reported the change, it cannot be told from damage.
+    if (round === 1 && reply.status !== 200) assert(reply.text.includes("is damaged"), reply.text);
+    else assertEquals(md5(reply.bytes), md5(bytes));
+  }
+});
+
 async function damageObjects(seed, lacksSums) {
   const random = new SeededRandom(seed);
   await using dir = await TempDir.make();

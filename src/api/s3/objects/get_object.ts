@@ -31,11 +31,16 @@ import { contentRange, rangeLength } from "./ranges.ts";
 import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 import { preloadBody } from "../../../base/http/chunk_stream.ts";
+import { retryOnChange } from "../../../store/blobs.ts";
 import { refuseArchived } from "../emulator/archives.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html */
 export async function getObject(call: ReadCall): Promise<Reply> {
   const wanted = await prepareRead(call);
+  return await retryOnChange(() => download(call, wanted));
+}
+
+async function download(call: ReadCall, wanted: SliceRequest): Promise<Reply> {
   const findStart = (info: ObjectInfo): number => planRead(call, info, wanted).range?.start ?? 0;
   // This calls `Store.open`, whose bodies check the bytes that they yield. A build cache verifies
   // the whole entry first, and reports damage as a miss.
@@ -43,11 +48,13 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   if (object.info.meta.linkTarget !== undefined) await authorizeLink(call, object.info);
   refuseArchived(object.info.meta, call.services);
   const plan = planRead(call, object.info, wanted);
-  await completeRead("ObjectAccessed:Get", call, object.info, plan.headers);
-  const body = object.body(plan.range);
-  if (!(body instanceof ReadableStream)) return new Reply(body, plan);
-  const preloaded = await preloadBody(body, plan.length).catch((error) => failRead(call, error));
-  return new Reply(preloaded, plan);
+  await completeHeaders(call, object.info, plan.headers);
+  let body = object.body(plan.range);
+  if (body instanceof ReadableStream) {
+    body = await preloadBody(body, plan.length).catch((error) => failRead(call, error));
+  }
+  reportRead("ObjectAccessed:Get", call, object.info);
+  return new Reply(body, plan);
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html */
@@ -58,23 +65,26 @@ export async function headObject(call: ReadCall): Promise<Reply> {
   if (info.meta.linkTarget !== undefined) await authorizeLink(call, info);
   requireCustomerKey(info.meta.encryption, customerKey);
   const { status, headers } = planRead(call, info, wanted);
-  await completeRead("ObjectAccessed:Head", call, info, headers);
+  await completeHeaders(call, info, headers);
+  reportRead("ObjectAccessed:Head", call, info);
   return new Reply(null, { status, headers });
 }
 
-/** Reports the read, and adds the headers that depend on the bucket's settings or on the caller. */
-async function completeRead(
-  name: EventName,
+function reportRead(name: EventName, call: ReadCall, info: ObjectInfo): void {
+  const { readEvents, clock } = call.services;
+  if (!readEvents.areWanted) return;
+  const { bucket, key, versionId, size, etag } = info;
+  const common = { timeMs: clock.now(), bucketOwner: undefined, cause: causeOf(call) };
+  readEvents.notify({ ...common, name, bucket, key, versionId, size, etag }, info.meta);
+}
+
+/** Adds the headers that depend on the bucket's settings or on the caller. */
+async function completeHeaders(
   call: ReadCall,
   info: ObjectInfo,
   headers: ReplyHeaders,
 ): Promise<void> {
   const { operation, services } = call;
-  if (services.readEvents.areWanted) {
-    const { bucket, key, versionId, size, etag } = info;
-    const common = { timeMs: services.clock.now(), bucketOwner: undefined, cause: causeOf(call) };
-    services.readEvents.notify({ ...common, name, bucket, key, versionId, size, etag }, info.meta);
-  }
   if (operation.versionId === undefined) Object.assign(headers, expirationHeader(info, services));
   const mtimeMs = findFileTimes(call)?.(info);
   if (mtimeMs !== undefined) headers[FILE_TIME] = formatFileTime(mtimeMs);
