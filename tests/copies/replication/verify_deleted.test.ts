@@ -62,7 +62,7 @@ Deno.test("a deleted bucket that expires during verify --read does not end the r
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
     if (url.includes("origin=gone")) return Response.json({ error: "refused" }, { status });
     // One body serves as the overview, the list of deleted buckets and a batch.
-    const batch = { differences: [], verified: 0, compared: 0, pastStates: 2 };
+    const batch = { differences: [], unverified: [], verified: 0, compared: 0, pastStates: 2 };
     const overview = { targets: [], serverTargets: [{ id: "0123456789ab" }] };
     return Response.json({ ...overview, states: [], deletedBuckets, ...batch });
   });
