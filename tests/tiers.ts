@@ -80,8 +80,9 @@ export function planProcesses(
     batch.reduce((sum, file) => sum + (times[file] ?? UNRECORDED_SECONDS), 0);
   const batchesByName = new Map<string, string[][]>();
   for (const file of files) {
-    const isShared = isIn(SHARED_PROCESS, file) && !isSlow(file);
-    const isBatched = !isShared && isIn(BATCHED, file) && !hasTag(file, "own-process");
+    const mayShare = !hasTag(file, "own-process");
+    const isShared = mayShare && isIn(SHARED_PROCESS, file) && !isSlow(file);
+    const isBatched = mayShare && !isShared && isIn(BATCHED, file);
     const name = isShared || isBatched ? file.replace(/[^/]+$/, "") : file;
     const batches = batchesByName.get(name) ?? [];
     const last = batches.at(-1) ?? [];

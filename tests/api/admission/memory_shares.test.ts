@@ -6,6 +6,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { packTar } from "modern-tar";
 import { PAGE_BYTES, PAGE_TURN_MS, ReplyMemory } from "../../../src/api/admission/reply_memory.ts";
 import { Reply } from "../../../src/api/protocol/reply.ts";
+import { decompressorBytes } from "../../../src/base/archive/decompress.ts";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { S3Error } from "../../../src/base/errors.ts";
@@ -177,7 +178,8 @@ Deno.test("a copy or an archive that waits too long for its share gets SlowDown"
     headers: { "x-amz-copy-source": "bkt/source", "x-amz-checksum-algorithm": "SHA256" },
   });
   const header = { name: "entry", type: "file", size: 1 };
-  await overfill(server.store, "put", memoryFor("archives") / MiB, {
+  const fitting = Math.floor(memoryFor("archives") / (MiB + decompressorBytes(new Uint8Array())));
+  await overfill(server.store, "put", fitting, {
     body: await packTar([{ header, data: Uint8Array.of(1) }]),
     headers: { "x-amz-meta-snowball-auto-extract": "true" },
   });
