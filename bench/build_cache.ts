@@ -26,7 +26,7 @@ interface Entry {
 const CONNECTIONS = 16;
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, servers: "zs3,relaxed,nginx", rounds: 3, seconds: 2, scale: 1 },
+  flags: { ...BUILD_FLAGS, servers: "zs3,relaxed,nginx", rounds: 4, seconds: 2, scale: 1 },
   async measure(run): Promise<void> {
     const seconds = run.flags.count("seconds");
     const scale = run.flags.positive("scale");

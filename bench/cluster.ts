@@ -14,7 +14,7 @@ const NODE_MB_MAX = 250;
 const SERVERS = "peers,postgres,garage-cluster,garage-default";
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 3, scale: 1 },
+  flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 4, scale: 1 },
   pages: { "bench/README.md": [caption, clusterTable], "README.md": [headlineTable] },
   async measure(run): Promise<string> {
     await measureLoads(run, LOADS);

@@ -7,6 +7,6 @@ import { benchmark as jobs } from "./jobs.ts";
 const SERVERS = "floor-node,floor-small,floor,source,node,zs3,minio,small,four";
 
 export const benchmark: Benchmark = {
-  flags: { ...jobs.flags, servers: SERVERS, rounds: 3 },
+  flags: { ...jobs.flags, servers: SERVERS, rounds: 4 },
   measure: jobs.measure,
 };

@@ -2,11 +2,15 @@
 
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { measureSuite } from "./features/measure_suite.ts";
-import { selectRows, SUITES } from "./features/suites.ts";
+import { CLUSTER, selectRows, SINGLE } from "./features/suites.ts";
 import { featuresTable } from "./features/table.ts";
 import { BUILD_FLAGS } from "./harness/builds.ts";
+import { runInLanes } from "./harness/lanes.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { caption } from "./harness/tables.ts";
+
+/** The number of suites in progress. A row rests for longer than it works. */
+const LANES = 4;
 
 export const benchmark: Benchmark = {
   flags: {
@@ -27,9 +31,13 @@ export const benchmark: Benchmark = {
       throw new UsageError("--record cannot be combined with --no-rest");
     }
     const names = selectRows(run.flags);
-    for (const suite of SUITES) {
-      const operations = suite.operations.filter(({ name }) => names.has(name));
-      if (operations.length > 0) await measureSuite(run, { ...suite, operations });
+    // The nodes of a cluster cannot be paused, so that suite runs alone.
+    for (const suites of [SINGLE, [CLUSTER]]) {
+      await runInLanes(suites, LANES, async (suite, whileIdle) => {
+        const operations = suite.operations.filter(({ name }) => names.has(name));
+        if (operations.length === 0) return;
+        await measureSuite(run.fork(), { ...suite, operations }, whileIdle);
+      });
     }
     return featuresTable(run.results);
   },

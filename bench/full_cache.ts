@@ -25,7 +25,7 @@ const FULL_SHARE = 0.98;
 const WARM_UP_SECONDS = 3;
 
 export const benchmark: Benchmark = {
-  flags: { zs3: "", rounds: 3, dir: "", entries: 1_000_000, seconds: 15, clients: 8 },
+  flags: { zs3: "", rounds: 4, dir: "", entries: 1_000_000, seconds: 15, clients: 8 },
   async measure(run): Promise<void> {
     const entries = run.flags.count("entries");
     const size = `${Math.floor(Math.floor(entries * ENTRY_BYTES / 2 ** 20) / FULL_SHARE)}M`;

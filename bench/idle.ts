@@ -14,7 +14,7 @@ const PEERS = PEER_NAMES.filter((name) => name !== "weed");
 const MEASUREMENT = "empty server";
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEERS].join(), rounds: 5, idle: 2 },
+  flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEERS].join(), rounds: 4, idle: 2 },
   pages: { "bench/README.md": [idleTable] },
   async measure(run): Promise<void> {
     const idleMs = run.flags.nonNegative("idle") * 1000;

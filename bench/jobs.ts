@@ -10,7 +10,7 @@ import { runRound } from "./jobs/run_jobs.ts";
 import { memoryTable, ratioTable, resultTables, secondsTable } from "./jobs/tables.ts";
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, only: "", servers: ["zs3", ...PEER_NAMES].join(), rounds: 5, scale: 1 },
+  flags: { ...BUILD_FLAGS, only: "", servers: ["zs3", ...PEER_NAMES].join(), rounds: 4, scale: 1 },
   pages: { "bench/README.md": [caption, secondsTable, ratioTable] },
   async measure(run): Promise<string> {
     const jobs = withUploads(run.flags.select(JOBS));

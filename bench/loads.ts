@@ -13,7 +13,7 @@ export const benchmark: Benchmark = {
   flags: {
     ...BUILD_FLAGS,
     only: "",
-    rounds: 3,
+    rounds: 4,
     seconds: 3,
     peers: "auto",
     large: false,

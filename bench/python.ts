@@ -18,7 +18,7 @@ const PYTEST = [
 ];
 
 export const benchmark: Benchmark = {
-  flags: { python: "python3", servers: "zs3,moto_server,moto_in_process", rounds: 3 },
+  flags: { python: "python3", servers: "zs3,moto_server,moto_in_process", rounds: 4 },
   async measure(run): Promise<void> {
     const python = await requireProgram(run.flags.string("python"));
     const servers = run.flags.string("servers").split(",");

@@ -15,7 +15,7 @@ const SAMPLE = `
 const RUNTIMES = { "Node.js": ["node"], "Deno": [Deno.execPath(), "run", "-A"] };
 
 export const benchmark: Benchmark = {
-  flags: { rounds: 21 },
+  flags: { rounds: 20 },
   positional: "rounds",
   async measure(run): Promise<void> {
     const project = run.dir;

@@ -81,7 +81,7 @@ export const benchmark: Benchmark = {
     ...BUILD_FLAGS,
     only: "",
     servers: Object.keys(SERVER_TITLES).join(),
-    rounds: 3,
+    rounds: 4,
     keys: 4000,
   },
   async measure(run): Promise<string> {

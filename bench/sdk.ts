@@ -11,7 +11,7 @@ import { floorTable, headlineTable, ratesTable } from "./sdk/tables.ts";
 const SERVERS = "zs3,floor,minio,relaxed,versitygw";
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 5, scale: 1 },
+  flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 4, scale: 1 },
   pages: {
     "README.md": [caption, headlineTable],
     "bench/README.md": [caption, ratesTable, floorTable],

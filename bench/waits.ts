@@ -24,7 +24,7 @@ const LINGER_MS = 250;
 export const benchmark: Benchmark = {
   // `--disk` names a directory on another file system than the temporary directory. The shipped
   // permissions exclude /dev/shm.
-  flags: { ...BUILD_FLAGS, only: "", rounds: 3, disk: "" },
+  flags: { ...BUILD_FLAGS, only: "", rounds: 4, disk: "" },
   async measure(run): Promise<void> {
     const other = run.flags.string("disk");
     if (other === "") printOut("Skipping the scenarios on an extra disk, which need --disk.");

@@ -1,6 +1,7 @@
 /** Starts the servers of a suite, and measures its operations in interleaved rounds. */
 
 import { randomFor } from "../../tests/sim/sim_random.ts";
+import type { WhileIdle } from "../harness/lanes.ts";
 import type { Run } from "../harness/run.ts";
 import { startAll } from "../harness/servers.ts";
 import type { Subject } from "../harness/subject.ts";
@@ -11,7 +12,11 @@ import { runTasks, Session, type Task } from "./session.ts";
 /** The share of the tasks that runs before the measurement, so that V8 has compiled their code. */
 const WARM_UP_SHARE = 1 / 5;
 
-export async function measureSuite(run: Run, { deployment, operations }: Suite): Promise<void> {
+export async function measureSuite(
+  run: Run,
+  { deployment, operations }: Suite,
+  whileIdle: WhileIdle,
+): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const subjects = [...(await startAll(run, await deployment(run), stack)).keys()];
   let round = 0;
@@ -19,7 +24,7 @@ export async function measureSuite(run: Run, { deployment, operations }: Suite):
     round++;
     for (const operation of operations) {
       const able = ordered.filter(({ name }) => name !== "minio" || !operation.reference);
-      await measureOperation(run, operation, able, `${operation.name}-${round}`);
+      await measureOperation(run, operation, able, `${operation.name}-${round}`, whileIdle);
     }
   });
 }
@@ -29,6 +34,7 @@ async function measureOperation(
   operation: Operation,
   subjects: readonly Subject[],
   bucket: string,
+  whileIdle: WhileIdle,
 ): Promise<void> {
   const { name, count: nominal, connections, isRead, prepare } = operation;
   await using sessions = new AsyncDisposableStack();
@@ -43,12 +49,18 @@ async function measureOperation(
     await session.send("PUT", "");
     const tasks = await prepare(session);
     await runTasks(tasks.splice(0, Math.ceil(count * WARM_UP_SHARE)), connections);
-    await subject.rest(restMs, SHARED_REST_MS_MAX);
     measured.set(subject, tasks);
   }));
+  await whileIdle(() =>
+    Promise.all(subjects.map(async (subject) => {
+      await subject.rest(restMs, SHARED_REST_MS_MAX);
+      subject.pause();
+    }))
+  );
   const turns = await takeTurns(subjects, {
     isWrite: !isRead,
     restMs,
+    whileIdle,
     async work(subject): Promise<{ taskCount: number; durationMs: number }> {
       const tasks = measured.get(subject) ?? [];
       const startMs = performance.now();

@@ -18,7 +18,7 @@ import { OBJECTS } from "./s3/objects.ts";
 import { UPLOADS } from "./s3/uploads.ts";
 import { VERSIONS } from "./s3/versions.ts";
 
-const SINGLE: readonly Suite[] = [
+export const SINGLE: readonly Suite[] = [
   BODIES,
   OBJECTS,
   OBJECT_SETTINGS,
@@ -42,7 +42,7 @@ const ON_CLUSTERS =
 /** The share of a row's tasks that a cluster runs, because each write costs it more. */
 const CLUSTER_SHARE = 1 / 3;
 
-const CLUSTER: Suite = {
+export const CLUSTER: Suite = {
   deployment: clusters,
   operations: SINGLE.flatMap((suite) => suite.operations)
     .filter(({ name }) => ON_CLUSTERS.test(name))
@@ -55,8 +55,9 @@ const CLUSTER: Suite = {
     })),
 };
 
-export const SUITES: readonly Suite[] = [...SINGLE, CLUSTER];
-export const OPERATIONS: readonly Operation[] = SUITES.flatMap((suite) => suite.operations);
+export const OPERATIONS: readonly Operation[] = [...SINGLE, CLUSTER].flatMap((suite) =>
+  suite.operations
+);
 
 /** Returns the names that `--only` selects, and the plain operations that those rows refer to. */
 export function selectRows(flags: Flags): Set<string> {

@@ -81,7 +81,7 @@ export class Run {
   /** Additional top-level fields for the results file. */
   details: object = {};
   readonly #header: Omit<Results, "rounds">;
-  readonly #samples: Record<string, Record<string, Sample>[]> = {};
+  #samples: Record<string, Record<string, Sample>[]> = {};
   readonly #roundCount: number;
   #round = 0;
 
@@ -100,6 +100,13 @@ export class Run {
 
   get results(): Results {
     return { ...this.details, ...this.#header, rounds: this.#samples };
+  }
+
+  /** Returns a run that adds to the same results, but counts its own rounds. */
+  fork(): Run {
+    const fork = new Run(this.flags, this.dir, this.#header, () => this.save(this.results));
+    fork.#samples = this.#samples;
+    return fork;
   }
 
   /** Creates an empty directory, which `stack` removes. */

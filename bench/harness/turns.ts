@@ -1,5 +1,6 @@
 /** Measures the same work on several running servers, one after another. */
 
+import type { WhileIdle } from "./lanes.ts";
 import type { Subject } from "./subject.ts";
 import { mainThreadSeconds, memoryMb, resetPeakMemory, startCpuClock } from "./usage.ts";
 
@@ -8,6 +9,8 @@ export interface Turn<S, R> {
   readonly isWrite: boolean;
   /** How long a server must be idle before its deferred work counts as finished. */
   readonly restMs?: number | undefined;
+  /** Runs the servers' shared rest. By default, nothing else works during it. */
+  readonly whileIdle?: WhileIdle;
   /** Runs while the server is still paused. */
   prepare?(subject: S): Promise<void>;
   work(subject: S): Promise<R>;
@@ -39,7 +42,7 @@ export async function takeTurns<S extends Subject, R>(
   turn: Turn<S, R>,
 ): Promise<{ subject: S; result: R; usage: Usage }[]> {
   for (const subject of subjects) subject.pause();
-  const turns = [];
+  const turns: { subject: S; result: R; usage: Usage }[] = [];
   for (const subject of subjects) {
     await turn.prepare?.(subject);
     subject.resume();
@@ -56,11 +59,13 @@ export async function takeTurns<S extends Subject, R>(
     turns.push({ subject, result, usage });
   }
   if (turn.isWrite) {
-    await Promise.all(
-      turns.map(({ subject, usage }) =>
-        addUsage(subject, usage, () => subject.rest(turn.restMs, SHARED_REST_MS_MAX))
-      ),
-    );
+    const rest = () =>
+      Promise.all(
+        turns.map(({ subject, usage }) =>
+          addUsage(subject, usage, () => subject.rest(turn.restMs, SHARED_REST_MS_MAX))
+        ),
+      );
+    await (turn.whileIdle?.(rest) ?? rest());
   }
   return turns;
 }
