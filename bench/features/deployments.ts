@@ -14,8 +14,10 @@ export function singleServers(options: MinioOptions = {}): Suite["deployment"] {
     ...run.builds.map(({ name, command }): Peer => ({
       name,
       start(dir) {
-        if (options.isTls) return startTls(command, dir, name);
-        return startZs3(name, [...command, ...options.hasConsole ? consoleFlags() : []], dir);
+        const variables = Object.entries(options.environment ?? {}).map((pair) => pair.join("="));
+        const words = ["env", ...variables, ...command];
+        if (options.isTls) return startTls(words, dir, name);
+        return startZs3(name, [...words, ...options.hasConsole ? consoleFlags() : []], dir);
       },
     })),
     ...await findMinio(run, options),

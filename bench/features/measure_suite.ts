@@ -18,7 +18,7 @@ export async function measureSuite(
   whileIdle: WhileIdle,
 ): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const subjects = [...(await startAll(run, await deployment(run), stack)).keys()];
+  const subjects = [...(await startAll(run, await deployment(run, stack), stack)).keys()];
   let round = 0;
   await run.rounds(subjects, async (ordered) => {
     round++;

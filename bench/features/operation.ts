@@ -28,7 +28,7 @@ export interface Operation {
 
 /** Operations that share their servers, whose data is removed after the last of them. */
 export interface Suite {
-  /** Returns the deployments of zs3, their baselines, and `minio`. */
-  readonly deployment: (run: Run) => Promise<Peer[]>;
+  /** Returns the deployments of zs3, their baselines, and `minio`. `stack` outlives them. */
+  readonly deployment: (run: Run, stack: AsyncDisposableStack) => Promise<Peer[]>;
   readonly operations: readonly Operation[];
 }

@@ -45,7 +45,7 @@ export class Session implements AsyncDisposable {
     readonly random: SeededRandom,
   ) {
     const caCerts = subject.caCertificate === undefined ? [] : [subject.caCertificate];
-    this.#client = Deno.createHttpClient({ caCerts, http2: false });
+    this.#client = Deno.createHttpClient({ caCerts, http2: false, allowHost: true });
   }
 
   /** Draws a name of 12 to 24 hex digits. */

@@ -17,6 +17,8 @@ import { OBJECT_SETTINGS } from "./s3/object_settings.ts";
 import { OBJECTS } from "./s3/objects.ts";
 import { UPLOADS } from "./s3/uploads.ts";
 import { VERSIONS } from "./s3/versions.ts";
+import { WEB } from "./s3/web.ts";
+import { SERVICES } from "./services.ts";
 
 export const SINGLE: readonly Suite[] = [
   BODIES,
@@ -28,6 +30,8 @@ export const SINGLE: readonly Suite[] = [
   UPLOADS,
   FOLDERS,
   BUCKETS,
+  WEB,
+  SERVICES,
   IAM,
   CACHES,
   ADMIN,

@@ -26,6 +26,8 @@ export interface MinioOptions {
   readonly hasConsole?: boolean;
   /** Whether the scanner runs every 30 minutes instead of every minute. */
   readonly scansRarely?: boolean;
+  /** Additional environment variables. */
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 interface PeerKind {
@@ -91,7 +93,7 @@ export async function startMinio(
 
 function minioEnvironment(
   dir: string,
-  { hasMasterKey = false, hasConsole = false, scansRarely = false }: MinioOptions,
+  { hasMasterKey = false, hasConsole = false, scansRarely = false, environment }: MinioOptions,
 ): Record<string, string> {
   return {
     HOME: dir,
@@ -101,6 +103,7 @@ function minioEnvironment(
     MINIO_BROWSER: hasConsole ? "on" : "off",
     ...scansRarely && { MINIO_SCANNER_SPEED: "slowest" },
     ...hasMasterKey && { MINIO_KMS_SECRET_KEY: `bench:${randomBytes(32).toString("base64")}` },
+    ...environment,
   };
 }
 

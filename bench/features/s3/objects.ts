@@ -166,7 +166,11 @@ export const OBJECTS: Suite = {
 };
 
 /** Returns the path and the query of a presigned URL. */
-async function presign({ subject, bucket }: Session, method: string, key: string): Promise<string> {
+export async function presign(
+  { subject, bucket }: Session,
+  method: string,
+  key: string,
+): Promise<string> {
   const { accessKey: accessKeyId, secretKey: secretAccessKey, region } = subject.credentials;
   const request = {
     method,
