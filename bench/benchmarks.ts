@@ -24,6 +24,7 @@ export const BENCHMARKS: Readonly<Record<string, () => Promise<{ benchmark: Benc
   upkeep: () => import("./upkeep.ts"),
   growth: () => import("./growth.ts"),
   memory: () => import("./memory.ts"),
+  capacity: () => import("./capacity.ts"),
   crowds: () => import("./crowds.ts"),
   idle: () => import("./idle.ts"),
   photos: () => import("./photos.ts"),
