@@ -33,6 +33,8 @@ export type Ending =
   | { readonly kind: "expired" }
   /** The user signed out, but the server could not be told. */
   | { readonly kind: "unconfirmed" }
+  /** The user changed the password, and the sign-in with the new one failed. */
+  | { readonly kind: "passwordChanged" }
   | { readonly kind: "signedOut"; readonly signOutUrl: string | undefined };
 
 /** Several consoles can share an origin under different paths. */
@@ -80,7 +82,7 @@ export function endSession(session: Session, kind: Ending["kind"]): void {
     if (storage.getItem(NAME) === JSON.stringify(session)) storage.removeItem(NAME);
   }
   const { signOn, signIn } = session;
-  if ((signOn ?? signIn) !== undefined) {
+  if ((signOn ?? signIn) !== undefined || kind === "passwordChanged") {
     sessionStorage.setItem(ENDING, JSON.stringify({ kind, signOutUrl: signOn?.signOutUrl }));
   }
   // After an expiry, the user returns to the same screen.

@@ -50,17 +50,23 @@ export async function signOut(): Promise<void> {
   endSession(session, kind);
 }
 
-/** Changes the user's own password, which ends all sessions. Returns a new session. */
+/**
+ * Changes the user's own password, which ends all sessions, and returns a new session. If only that
+ * sign-in fails, it returns undefined and opens the sign-in screen, which reports the change.
+ */
 export async function changePassword(
   current: string,
   Password: string,
-): Promise<PasswordChange & { readonly session: Session }> {
+): Promise<PasswordChange & { readonly session: Session } | undefined> {
   const { session } = client;
   const accessKeyId = keyOf(session);
   const signer = new Client({ accessKeyId, secretAccessKey: current });
   const result = await call("SetPassword", { Password, Device: deviceOf(accessKeyId) }, signer);
   const typed = { accessKeyId, secretAccessKey: Password };
-  return { ...parseChange(result), session: await signIn(typed, session.signIn?.stays ?? false) };
+  return await signIn(typed, session.signIn?.stays ?? false).then(
+    (renewed) => ({ ...parseChange(result), session: renewed }),
+    () => void endSession(session, "passwordChanged"),
+  );
 }
 
 export async function setPassword(UserName: string, Password: string): Promise<PasswordChange> {

@@ -15,10 +15,11 @@ export function ChangePasswordDialog(
   const [current, currentField] = useField();
   const password = useNewPassword();
   const submit = async () => {
-    const { session, otherKeys } = await changePassword(current.trim(), password.require(user));
-    onSignIn(session);
+    const change = await changePassword(current.trim(), password.require(user));
+    if (change === undefined) return;
+    onSignIn(change.session);
     notify("Password changed");
-    warnOfKeys(otherKeys);
+    warnOfKeys(change.otherKeys);
   };
   return (
     <Dialog title="Change password" action="Change" isDisabled={current === ""} onSubmit={submit}>

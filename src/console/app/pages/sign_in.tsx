@@ -20,6 +20,7 @@ const WRONG_CREDENTIALS = "The name or password is wrong. Capital letters matter
 
 const ENDINGS: Readonly<Record<Ending["kind"], string>> = {
   expired: "Your session has expired. Sign in again to continue.",
+  passwordChanged: "Your password has changed. Sign in with the new one.",
   signedOut: "You have signed out of zs3.",
   unconfirmed: "This device is signed out, but the server did not confirm that the session has " +
     "ended. If someone may have copied it, change your password.",
