@@ -17,7 +17,7 @@ import {
   ObjectDeleted,
 } from "../import/source_content.ts";
 import type { Step } from "./plan/plan_step.ts";
-import type { Emit, RestoreReport } from "./plan/restore_contract.ts";
+import type { Emit, RestoreAction, RestoreReport } from "./plan/restore_contract.ts";
 import {
   type ObjectOffer,
   type OpenOffer,
@@ -217,12 +217,13 @@ export class Restore {
     if (step.action === "remove") {
       this.totals.removed++;
       this.space.savedBytes += step.saves ? place.present?.size ?? 0 : 0;
-      await this.#options.emit?.({ kind: "change", key: task.key, action: "removed" });
+      await this.#reportChange(task.key, "removed", place.displacesVersion);
     }
     if (wanted.kind === "object" && step.action !== "keep") await this.#count(wanted, place, step);
   }
 
-  async #count(offer: ObjectOffer, { present }: Place, step: Step): Promise<void> {
+  async #count(offer: ObjectOffer, place: Place, step: Step): Promise<void> {
+    const { present, displacesVersion } = place;
     const { totals, space, sources } = this;
     const { url, olderMs, info: { key, size } } = offer;
     if (olderMs !== undefined) totals.older++;
@@ -241,7 +242,12 @@ export class Restore {
     space.addedBytes += size - freedBytes;
     space.savedBytes += step.saves ? freedBytes : 0;
     space.largestBytes = Math.max(space.largestBytes, Math.min(size, freedBytes));
-    await this.#options.emit?.({ kind: "change", key, action });
+    await this.#reportChange(key, action, displacesVersion && step.action !== "repair");
+  }
+
+  async #reportChange(key: string, action: RestoreAction, displacesVersion = false): Promise<void> {
+    const event = { kind: "change", key, action } as const;
+    await this.#options.emit?.(displacesVersion ? { ...event, displacesVersion } : event);
   }
 
   /** Releases the slot of a small object early, so that many of them share a commit. */

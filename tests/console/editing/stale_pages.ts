@@ -226,7 +226,9 @@ export async function testExcludedRestore(step, user, dataDir: string): Promise<
     const setting = versioningOf("Enabled").replace("</Status>", exclusion);
     await server.must("PUT", "/excluded?versioning", setting);
     await user.open("objects/excluded/?key=a.txt", "Versions");
-    await press("Restore this file", "Restore");
+    await press("Restore this file");
+    await sees("This moves 1 noncurrent version from a time without versioning out of the bucket");
+    await press("Restore");
     await sees("1 file restored");
     assertEquals(await user.read("/excluded/a.txt"), "second");
     const folder = `${dataDir}/.replaced`;
@@ -448,9 +450,9 @@ export async function testStalePages(step, user): Promise<void> {
   });
 
   const Password = "a password for mia";
-  const signIn = async () => {
+  const signIn = async (password = Password) => {
     await fill("User name or access key", "mia");
-    await fill("Password or secret key", Password);
+    await fill("Password or secret key", password);
     await press("Sign in");
   };
   /** Ends the session, and submits the open dialog. */
@@ -512,6 +514,23 @@ export async function testStalePages(step, user): Promise<void> {
     assertEquals(await user.anonymous("GET", "/drafts/secret"), 403);
     await openFolder();
     assertEquals(await user.valueOf("Make this folder"), "public");
+  });
+
+  await step("a new password is reported although the next sign-in fails", async () => {
+    const chosen = "another password for mia";
+    await press("Close", "Change password");
+    await fill("Current password or secret key", Password);
+    for (const label of ["New password", "Repeat the password"]) await fill(label, chosen);
+    await page.waitForSelector("dialog [type=submit]:enabled");
+    await page.evaluate(() => {
+      const send = fetch;
+      globalThis.fetch = (url, init) =>
+        /Action=SignIn/.test(init?.body) ? Promise.reject(new TypeError()) : send(url, init);
+      document.querySelector("dialog [type=submit]").click();
+    });
+    await sees("Your password has changed. Sign in with the new one.");
+    await signIn(chosen);
+    await sees("Sign out");
     await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
   });
 }

@@ -116,7 +116,13 @@ export type DownloadEvent =
 
 export type RestoreEvent =
   | DownloadEvent
-  | { readonly kind: "change"; readonly key: string; readonly action: RestoreAction }
+  | {
+    readonly kind: "change";
+    readonly key: string;
+    readonly action: RestoreAction;
+    /** Whether the key's noncurrent version "null" moves to `.replaced`. */
+    readonly displacesVersion?: boolean;
+  }
   | { readonly kind: "history"; readonly key: string; readonly states: readonly PastState[] }
   /** A subfolder whose keys a listing has skipped. */
   | { readonly kind: "subfolder"; readonly key: string }

@@ -70,6 +70,8 @@ export interface Place {
   readonly doubt?: string | undefined;
   /** The reason why the present content is not verified. */
   readonly unproved?: string | undefined;
+  /** Whether a write or a removal moves the key's noncurrent version "null" to `.replaced`. */
+  readonly displacesVersion?: boolean;
   /** Changes nothing if the body throws. Returns a description of what it could not set. */
   apply?(change: Change, body: Body, check?: ContentCheck): Promise<string | void>;
 }

@@ -83,7 +83,9 @@ export class StoreWriter implements Writer {
     const old = await findObject(store, address);
     const apply: Place["apply"] = (change, body) =>
       this.#change(address, object, old, change, body);
-    if (old === undefined) return { apply };
+    const displacesVersion = mayHideNull(bucket, key, old) &&
+      (await store.index.find({ ...address, versionId: NULL_VERSION }))?.kind === "object";
+    if (old === undefined) return { apply, displacesVersion };
     const hasContent = object !== undefined && hasSameContent(old, object.info);
     const isReplaceable = object === undefined ? policy.removes : policy.existing === "replace";
     const isVersioned = bucket.versioning === "Enabled" && !isExcludedFromVersioning(bucket, key);
@@ -105,7 +107,7 @@ export class StoreWriter implements Writer {
         !hasSameFields(old.meta, object.info.meta, ["headers", "user", "tags"]),
       keptIn: isVersioned ? "versions" : isCopied ? "copy" : undefined,
     };
-    return { present, doubt, apply };
+    return { present, doubt, apply, displacesVersion };
   }
 
   async #inspectOriginal(wanted: Original, { policy }: Task): Promise<Place> {
@@ -248,10 +250,7 @@ export class StoreWriter implements Writer {
     const { store, bucket, preserve } = this.#options;
     const successor = object && { info: object.info, hasContentOf: () => Promise.resolve(false) };
     const save = async (target: VersionAddress = address): Promise<void> => {
-      // A write that versioning does not cover also destroys a noncurrent null version.
-      const isNullCurrent = old !== undefined && versionIdOf(old) === NULL_VERSION;
-      const mayHideOne = bucket.versioning === "Suspended" ||
-        (!isNullCurrent && isExcludedFromVersioning(bucket, address.key));
+      const mayHideOne = bucket.versioning === "Suspended" || mayHideNull(bucket, address.key, old);
       if (saves || mayHideOne) await preserve(target, successor);
     };
     const condition: WriteCondition = old === undefined
@@ -335,6 +334,12 @@ export class StoreWriter implements Writer {
     await write(files && ((blob) => files.withAttributes(blob, address, file, (it) => unset = it)));
     return unset;
   }
+}
+
+/** Returns whether a write of the key would destroy a noncurrent null version, if there is one. */
+function mayHideNull(bucket: BucketInfo, key: string, current: ObjectInfo | undefined): boolean {
+  if (current !== undefined && versionIdOf(current) === NULL_VERSION) return false;
+  return bucket.versioning === "Suspended" || isExcludedFromVersioning(bucket, key);
 }
 
 /** Runs `last` when the body has been verified, and before the store commits it. */

@@ -59,7 +59,8 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
   const plan = value?.removes === removes ? value : undefined;
   const planned = plan ? plan.added + plan.replaced + plan.removed : 0;
   const submit = async (signal: AbortSignal) => {
-    if (!(await preview(signal)).losses.isSubsetOf(plan?.losses ?? new Set())) {
+    const { losses, displaced } = await preview(signal);
+    if (!plan || !losses.isSubsetOf(plan.losses) || !displaced.isSubsetOf(plan.displaced)) {
       reload();
       throw new Error(CHANGED);
     }
@@ -97,6 +98,12 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
             (removes ? `It removes ${plan.removed}. ` : "") +
             "The present content stays restorable."}
       </PreviewStatus>
+      {plan && plan.displaced.size > 0 && (
+        <p class="warning">
+          This moves {counted(plan.displaced.size, "noncurrent version")}{" "}
+          from a time without versioning out of the bucket, into the server's folder .replaced.
+        </p>
+      )}
       {changed === undefined && entries.some(({ isFolder }) => isFolder) && (
         <Switch
           label="Also delete objects that did not exist then"

@@ -18,6 +18,8 @@ export interface Outcome extends RestoreReport {
   readonly remarks: readonly string[];
   /** The existing keys that a preview replaces or removes. */
   readonly losses: ReadonlySet<string>;
+  /** The keys whose noncurrent version "null" moves to `.replaced`. */
+  readonly displaced: ReadonlySet<string>;
 }
 
 export const LINES_MAX = 10;
@@ -30,17 +32,18 @@ export async function restoreSelection(
 ): Promise<Outcome> {
   const lines = new Array<string>();
   const remarks = new Set<string>();
-  const losses = new Set<string>();
+  const keys = { losses: new Set<string>(), displaced: new Set<string>() };
   let files = 0;
   for await (const events of readEvents("restore", await requestOf(order), signal)) {
     for (const event of events) {
       if (event.kind === "change") files++;
       if (event.kind === "change" && order.isDryRun) {
         if (files <= LINES_MAX) lines.push(`${event.key} will be ${event.action}`);
-        if (event.action !== "added") losses.add(event.key);
+        if (event.action !== "added") keys.losses.add(event.key);
+        if (event.displacesVersion) keys.displaced.add(event.key);
       }
       if (event.kind === "remark" && remarks.size < LINES_MAX) remarks.add(event.message);
-      if (event.kind === "done") return { ...event.report, lines, losses, remarks: [...remarks] };
+      if (event.kind === "done") return { ...event.report, ...keys, lines, remarks: [...remarks] };
     }
     onProgress?.(files);
   }
