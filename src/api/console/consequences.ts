@@ -22,7 +22,7 @@ import { type AdminRequest, readCommandBody, requireAdmin } from "../admin/admin
 import type { Authentication } from "../auth/authenticate.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import { type Access, type AuthorizationContext, isAllowed } from "../s3/access.ts";
-import { type Announcement, approvalOf } from "../s3/approval.ts";
+import { type Announcement, approvalOf, scaleOf } from "../s3/approval.ts";
 import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
 import { announceEviction, findServedPath } from "../s3/buckets/eviction_effects.ts";
 import { parseLifecycleXml } from "../s3/buckets/lifecycle_rules.ts";
@@ -150,7 +150,9 @@ async function previewClearing({ admin, services: { store } }: Asking, bucket: B
   for await (const versions of allVersions(store, bucket.name, { skipsHashing: true })) {
     files += versions.filter(({ kind }) => kind === "object").length;
   }
-  return { effects: [`${count(files, "file")} will be permanently deleted.`, ...places] };
+  const loss = `${count(files, "file")} will be permanently deleted. ` +
+    "Files that arrive in the meantime can be deleted too.";
+  return { effects: [loss, ...places], terms: [scaleOf(files), ...places] };
 }
 
 async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Fields) {
@@ -226,8 +228,9 @@ async function previewDeletion(asking: Asking, bucket: BucketInfo, fields: Field
 }
 
 /**
- * Counts the noncurrent versions "null" that a write or a deletion of the keys destroys. It needs no
- * right to list, and reveals nothing about a key that the caller may not change.
+ * Counts the noncurrent versions "null" that a write or a deletion of the keys destroys. It reveals
+ * nothing about a key that the caller may not change. A policy for `*.jpg` covers files but not
+ * their folder, so a folder is also searched for a caller who may only list it.
  */
 async function previewOverwriting(asking: Asking, bucket: BucketInfo, fields: Fields) {
   const { name, versioning, settings } = bucket;
@@ -235,10 +238,12 @@ async function previewOverwriting(asking: Asking, bucket: BucketInfo, fields: Fi
   const mayChange = async (key: string) =>
     await hasAccess(asking, { need: "write", actions: ["PutObject"], bucket: name, key }) ||
     await hasAccess(asking, { need: "write", actions: ["DeleteObject"], bucket: name, key });
+  const mayLose = isSuspended || settings?.versioningExclusions !== undefined;
   const lost = new Set<string>();
   for (const prefix of keysOf(fields)) {
-    if (!await mayChange(prefix)) continue;
-    if (!isSuspended && settings?.versioningExclusions === undefined) return { effects: [] };
+    if (await mayChange(prefix)) {
+      if (!mayLose) return { effects: [] };
+    } else if (!(mayLose && isFolder(prefix) && await mayList(asking, name, prefix))) continue;
     const query = { prefix, skipsHashing: true, ...(!isFolder(prefix) && { limit: KEY_PAGE }) };
     for await (const [current, ...rest] of allVersions(asking.services.store, name, query)) {
       const key = current === undefined ? prefix : infoOf(current).key;
@@ -263,6 +268,11 @@ function isFolder(key: string): boolean {
 
 function listingOf(bucket: string): Access {
   return { need: "listAll", actions: ["ListBucketVersions"], bucket };
+}
+
+function mayList(asking: Asking, bucket: string, prefix: string): Promise<boolean> {
+  const request = { ...asking.request, query: [{ name: "prefix", value: prefix }] };
+  return hasAccess({ ...asking, request }, { need: "list", actions: ["ListBucket"], bucket });
 }
 
 /** Gives each check its own budget, as if it were a request of its own. */

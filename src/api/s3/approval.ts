@@ -19,6 +19,14 @@ export function approvalOf({ effects, terms = effects }: Announcement): string {
   return hash("sha256", JSON.stringify(terms)).slice(0, 32);
 }
 
+/**
+ * Returns the term for a number of files that are lost. The counts of a busy bucket change with
+ * every write, so an approval covers only their power of two.
+ */
+export function scaleOf(files: number): number {
+  return files > 0 ? Math.floor(Math.log2(files)) + 1 : 0;
+}
+
 /** Throws PreconditionFailed unless `approval` was given for this announcement. */
 export function requireApproved(approval: string, announcement: Announcement): void {
   if (approval === approvalOf(announcement)) return;

@@ -102,3 +102,24 @@ for (
     assertEquals([texts(text, "Key").length, await count(["dir/"])], [2, 0]);
   });
 }
+
+Deno.test("a folder's lost versions are announced to a user who may delete only *.jpg", async () => {
+  const { server, send, ask, put } = await openBucket();
+  const keys = ["dir/a.jpg", "dir/b.txt"];
+  for (const status of ["Enabled", "Suspended"]) {
+    for (const key of keys) await put(key);
+    const body = `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`;
+    await send("PUT", "/docs?versioning", { body });
+  }
+  const Condition = { StringLike: { "s3:prefix": "dir/*" } };
+  const Statement = [
+    { Action: "s3:ListBucket", Resource: "arn:aws:s3:::docs", Condition },
+    { Action: "s3:DeleteObject", Resource: "arn:aws:s3:::docs/*.jpg" },
+  ].map((it) => ({ Effect: "Allow", Principal: { AWS: "*" }, ...it }));
+  await send("PUT", "/docs?policy", { body: JSON.stringify({ Version: "2012-10-17", Statement }) });
+  const count = async (who) =>
+    (await ask({ action: "overwrite", keys: ["dir/"] }, who)).lostVersions;
+  assertEquals([await count("alice"), await count("admin")], [1, 2]);
+  for (const key of keys) await server.as("alice")("DELETE", `/docs/${key}`);
+  assertEquals(await count("admin"), 1);
+});

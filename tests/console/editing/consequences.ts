@@ -205,5 +205,9 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     await press("Clear cache");
     await sees("2 files will be permanently deleted.");
     await server.must("HEAD", "/camera/late.mp4");
+    // A recorder never stops writing, so one more file must not prevent the action.
+    await server.must("PUT", "/camera/later.mp4", "a");
+    await press("Clear cache");
+    await sees("Deleted 3 objects");
   });
 }

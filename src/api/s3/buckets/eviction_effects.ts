@@ -8,7 +8,7 @@ import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import { Store } from "../../../store/store.ts";
-import type { Announcement } from "../approval.ts";
+import { type Announcement, scaleOf } from "../approval.ts";
 import type { Services } from "../call.ts";
 
 export async function announceEviction(
@@ -46,9 +46,8 @@ export async function announceEviction(
     ...folder === undefined ? [] : [`That deletes the files in the folder ${folder}.`],
     ...left.map(({ url }) => `The bucket will no longer be copied to ${url}.`),
   ];
-  // The counts of a busy bucket change with every write, so an approval covers only the power of
-  // two of the loss. The entries of a cache are expendable already, and do not count at all.
-  const scale = lost > 0 && !isCache(settings) ? Math.floor(Math.log2(lost)) + 1 : 0;
+  // The entries of a cache are expendable already, and do not count at all.
+  const scale = isCache(settings) ? 0 : scaleOf(lost);
   return { effects: [immediate, ...lasting], terms: [limitBytes, scale, ...lasting] };
 }
 

@@ -156,9 +156,8 @@ type Batch = ClearedBatch & Partial<RemovedBatch>;
 /** Confirms clearing or removing a cache, and shows the progress. */
 function ClearDialog({ bucket, action, onChange }: ClearProps) {
   const { verb, effect } = CLEAR_TEXTS[action];
-  const { state, error, confirm } = useShown(() =>
-    readConsequences({ action: "clearCache", bucket })
-  );
+  const read = () => readConsequences({ action: "clearCache", bucket });
+  const { state, error, confirm } = useShown(read, 0, ({ approval }) => approval);
   const submit = async ({ signal, report }: Task) => {
     await confirm();
     let batch: Batch | undefined;
