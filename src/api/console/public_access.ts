@@ -16,7 +16,7 @@ import { findPolicy } from "../access/policy/policy_cache.ts";
 import { S3_ARN } from "../access/policy/policy.ts";
 import type { AdminRequest } from "../admin/admin_request.ts";
 import type { Authentication } from "../auth/authenticate.ts";
-import { grantsOf, isPublicGrant } from "../protocol/headers/grants.ts";
+import { grantsOf, isPublicGrant, type Permission } from "../protocol/headers/grants.ts";
 import { type AuthorizationContext, isAllowed } from "../s3/access.ts";
 import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
 import { SETTINGS } from "./permissions.ts";
@@ -63,6 +63,13 @@ const ACTIONS = {
     ["PutBucketPublicAccessBlock", "PutBucketOwnershipControls", "PutReplicationConfiguration"],
   ),
 } as const;
+
+/** The actions that an object's ACL can grant, with the permission that grants each. */
+const OBJECT_ACL_ACTIONS = new Map<PublicAction, Permission>([
+  ["read", "READ"],
+  ["shareObjects", "WRITE_ACP"],
+  ["inspect", "READ_ACP"],
+]);
 
 /** Stands for any name, in place of a wildcard. */
 const ANY_NAME = "zs3-any-name";
@@ -142,8 +149,7 @@ function listPatterns(
   const named = statements.flatMap(({ resources, conditions }) =>
     action === "list"
       ? conditions.filter(({ fact }) => isPrefixFact(fact)).flatMap(({ values }) => values)
-      : resources.of.filter((arn) => arn.startsWith(S3_ARN) && arn.includes("/"))
-        .map((arn) => arn.slice(arn.indexOf("/") + 1))
+      : resources.of.filter((arn) => arn.startsWith(S3_ARN)).flatMap(findKeyPattern)
   );
   const folder = prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`);
   const within = named.flatMap((pattern) => {
@@ -153,6 +159,12 @@ function listPatterns(
     return reachesIn ? [folder + pattern.slice(wildcard)] : [];
   });
   return [...new Set([`${folder}*`, ...within.sort((a, b) => a.length - b.length)])];
+}
+
+/** Returns the part of a resource that matches keys. In `bucket*.jpg`, `*` also matches the slash. */
+function findKeyPattern(arn: string): string[] {
+  const start = arn.includes("/") ? arn.indexOf("/") + 1 : arn.indexOf("*");
+  return start < 0 ? [] : [arn.slice(start)];
 }
 
 async function listObjectGrants(
@@ -165,16 +177,19 @@ async function listObjectGrants(
   const query = { prefix, skipsHashing: true };
   for await (const versions of allVersions(asking.services.store, bucket.name, query)) {
     for (const { object } of versions.filter((it) => it.kind === "object")) {
-      const isFull = grants.length === OBJECT_ACLS_SHOWN_MAX;
+      const isFull = grants.length >= OBJECT_ACLS_SHOWN_MAX;
       if (isFull || ++checked > LIMITS.objectAclsCheckedMax) return { grants, isComplete: false };
       const { key, versionId, meta: { acl } } = object;
       const owners = { owner: undefined, bucketOwner: undefined };
-      if (!grantsOf(acl, owners).some(isPublicGrant)) continue;
-      const found = await judge(asking, bucket, { action: "read", key, versionId });
-      if (found.source !== "objectAcl" || found.outcome === "refused") continue;
-      // One blocked ACL tells the user enough, and must not end the search for one that is in force.
-      if (found.outcome === "blocked" && grants.length > 0) continue;
-      grants.push({ action: "read", pattern: key, ...found });
+      const granted = grantsOf(acl, owners).filter(isPublicGrant).map((it) => it.permission);
+      for (const [action, permission] of OBJECT_ACL_ACTIONS) {
+        if (!granted.includes(permission) && !granted.includes("FULL_CONTROL")) continue;
+        const found = await judge(asking, bucket, { action, key, versionId });
+        if (found.source !== "objectAcl" || found.outcome === "refused") continue;
+        // One blocked ACL tells the user enough, and must not end the search for one in force.
+        if (found.outcome === "blocked" && grants.length > 0) continue;
+        grants.push({ action, pattern: key, ...found });
+      }
     }
   }
   return { grants, isComplete: true };
@@ -187,7 +202,7 @@ async function judge(
 ): Promise<Pick<PublicGrant, "outcome" | "source">> {
   if (asking.services.keyring.forAllRequests) return { outcome: "allowed", source: "server" };
   const allows = (variant: BucketInfo) => allowsAnonymous(asking, variant, probe);
-  const acl = probe.action === "read" ? "objectAcl" : "bucketAcl";
+  const acl = OBJECT_ACL_ACTIONS.has(probe.action) ? "objectAcl" : "bucketAcl";
   const withoutPolicy = { ...bucket, policy: undefined };
   const byAcl = await allows(withoutPolicy);
   const source = byAcl ? acl : "policy";

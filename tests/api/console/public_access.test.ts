@@ -172,6 +172,47 @@ Deno.test("a public grant of only tags or object ACLs is reported", async () => 
   }
 });
 
+Deno.test("an object whose ACL anyone can read or change is not reported as private", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  await admin("PUT", "/site");
+  const everyone = 'uri="http://acs.amazonaws.com/groups/global/AllUsers"';
+  const cases = [
+    ["write-acp", "shareObjects", "PUT", { headers: { "x-amz-acl": "private" } }],
+    ["read-acp", "inspect", "GET", {}],
+  ] as const;
+  for (const [permission, action, method, message] of cases) {
+    await admin("PUT", "/site/a", {
+      body: "1",
+      headers: { [`x-amz-grant-${permission}`]: everyone },
+    });
+    const report = await admin("GET", "/_zs3/public-access?bucket=site&objects=true");
+    const expected = { action, pattern: "a", outcome: "allowed", source: "objectAcl" };
+    assertEquals(JSON.parse(report.text).grants, [expected]);
+    assertEquals((await server.as("anonymous")(method, "/site/a?acl", message)).status, 200);
+  }
+});
+
+Deno.test("a resource whose wildcard covers the slash is not reported as private", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  await admin("PUT", "/site");
+  await admin("PUT", "/site/a.jpg", { body: "1" });
+  const Resource = `${ARN}*.jpg`;
+  const Statement = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource };
+  await admin("PUT", "/site?policy", {
+    body: JSON.stringify({ Version: "2012-10-17", Statement }),
+  });
+  assertEquals((await server.as("anonymous")("GET", "/site/a.jpg")).status, 200);
+  const { grants } = JSON.parse((await admin("GET", "/_zs3/public-access?bucket=site")).text);
+  assertEquals(grants, [{
+    action: "read",
+    pattern: "*.jpg",
+    outcome: "allowed",
+    source: "policy",
+  }]);
+});
+
 Deno.test("only a caller who may read the policy gets the report", async () => {
   const server = await openTestServer();
   await server.as("admin")("PUT", "/site");

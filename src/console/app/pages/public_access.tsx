@@ -26,7 +26,7 @@ const VERBS = {
   inspect: "read the tags or ACLs of",
   tag: "change the tags of",
   lock: "change the retention or legal hold of",
-  shareObjects: "change the ACLs of the objects in",
+  shareObjects: "change the object ACLs of",
   share: "change the ACL of",
   configure: "change the settings of",
 };
