@@ -2,7 +2,8 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { readdirSync } from "node:fs";
-import { ROOT } from "../../support/clients/console_browsers.ts";
+import { allow, policy } from "../../support/clients/actions.ts";
+import { ROOT, SECRET_KEY } from "../../support/clients/console_browsers.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { until } from "../../support/until.ts";
 import { STALE } from "./administrator.ts";
@@ -62,6 +63,22 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
       await press("ida", "Delete user", "Delete");
       await sees("Access denied");
       assertMatch(await user.iam.do("ListAccessKeys", { UserName: "ida" }), /ida-key/);
+    } finally {
+      await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+    }
+  });
+
+  await step("a user who tries to delete themselves is not locked out halfway", async () => {
+    const PolicyDocument = policy(allow("iam:*"));
+    await user.iam.do("PutUserPolicy", { UserName: "ida", PolicyName: "all", PolicyDocument });
+    const keys = { AccessKeyId: "own-key", SecretAccessKey: SECRET_KEY };
+    await user.iam.do("CreateAccessKey", { UserName: "ida", ...keys });
+    await user.signIn("own", SECRET_KEY);
+    try {
+      await user.open("users", "ida");
+      await press("ida", "Delete user", "Delete");
+      await sees("You are signed in as ida.");
+      assertMatch(await user.iam.do("ListAccessKeys", { UserName: "ida" }), /ida-key[^]*own-key/);
     } finally {
       await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
     }

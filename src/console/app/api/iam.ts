@@ -1,8 +1,10 @@
 /** Manages IAM users, groups and access keys. */
 
 import { ALL_KEYS } from "../../../api/access/member_users.ts";
+import { client } from "./client.ts";
 import { call, deleteWithParts, list } from "./iam_call.ts";
 import { type Holder, removePolicies } from "./policies.ts";
+import { keyOf } from "./session.ts";
 import { childOf, textOf } from "./xml.ts";
 
 /** A user or a group. */
@@ -48,7 +50,12 @@ export async function createEntity({ kind, name }: Holder): Promise<void> {
 /** Deletes a user. IAM requires removing its access keys, policies and group memberships first. */
 export async function deleteUser(name: string): Promise<void> {
   await deleteWithParts("DeleteUser", { UserName: name }, async () => {
-    for (const { id } of await listKeys(name)) await deleteKey(name, id);
+    const keys = await listKeys(name);
+    // Without its access key, the session could not finish the deletion.
+    if (keys.some(({ id }) => id === keyOf(client.session))) {
+      throw new Error(`You are signed in as ${name}. Sign in as another administrator first.`);
+    }
+    for (const { id } of keys) await deleteKey(name, id);
     await removePolicies({ kind: "User", name });
     for (const group of await listGroupsOf(name)) await setMember(group, name, false);
   });
