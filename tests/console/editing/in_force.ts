@@ -1,7 +1,8 @@
 /** Tests what the console says is in force against real requests. */
 
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { policy } from "../../support/clients/actions.ts";
+import { allow, policy } from "../../support/clients/actions.ts";
+import { ROOT, SECRET_KEY } from "../../support/clients/console_browsers.ts";
 import { textOf } from "../../support/clients/s3_client.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { STALE } from "./administrator.ts";
@@ -143,6 +144,18 @@ export async function testInForce(step, user): Promise<void> {
     await sees("Anyone with the link can read everything in site/pub/");
   });
 
+  await step("a link is said to end with the temporary credentials that sign it", async () => {
+    const issued = await iam.do("GetSessionToken", { DurationSeconds: "900" });
+    const [accessKeyId, secretAccessKey, sessionToken] = ["AccessKeyId", "SecretAccessKey"]
+      .concat("SessionToken").map((name) => textOf(issued, name));
+    const session = JSON.stringify({ accessKeyId, secretAccessKey, sessionToken });
+    await page.evaluate((it) => sessionStorage.setItem("zs3-session", it), session);
+    await user.open("objects/site/pub/", "sub/");
+    await press("More actions", "Share");
+    await sees("A link cannot outlast your session.");
+    await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+  });
+
   await step("the dialog for public access says that its report has failed", async () => {
     await user.open("settings/site", "Anyone can read");
     await page.evaluate(() => {
@@ -196,17 +209,23 @@ export async function testInForce(step, user): Promise<void> {
     await iam.do("CreateGroup", { GroupName: "staff" });
     await iam.do("CreateUser", { UserName: "gil" });
     await iam.do("AddUserToGroup", { GroupName: "staff", UserName: "gil" });
+    const PolicyDocument = policy(allow("s3:ListBucket"));
+    await iam.do("PutUserPolicy", { UserName: "gil", PolicyName: "own", PolicyDocument });
+    const keys = { AccessKeyId: "gil", SecretAccessKey: SECRET_KEY };
+    await iam.do("CreateAccessKey", { UserName: "gil", ...keys });
+    const gil = user.as({ accessKeyId: "gil", secretKey: SECRET_KEY });
+    assertEquals((await gil.s3("GET", "/site")).status, 200);
     await server.must("PUT", "/minio/admin/v3/set-group-status?group=staff&status=disabled", "");
     await user.open("groups", "Disabled");
     await user.open("users", "gil");
     await press("gil");
-    await sees("This group is disabled, so its policies do not apply.");
+    await sees("This group is disabled, so all requests of its members are denied.");
+    assertEquals((await gil.s3("GET", "/site")).status, 403);
     assertEquals(await page.$$eval("dialog :checked", (all) => all.length), 1);
     assertNotMatch(await iam.do("ListGroupsForUser", { UserName: "gil" }), /staff/);
   });
 
   await step("a new password names the keys that go on, and an inactive key", async () => {
-    await iam.do("CreateAccessKey", { UserName: "gil", AccessKeyId: "gil" });
     const other = textOf(await iam.do("CreateAccessKey", { UserName: "gil" }), "AccessKeyId");
     await iam.do("UpdateAccessKey", { UserName: "gil", AccessKeyId: "gil", Status: "Inactive" });
     await press("Set password");

@@ -530,7 +530,7 @@ export async function testStalePages(step, user): Promise<void> {
     });
     await sees("Your password has changed. Sign in with the new one.");
     await signIn(chosen);
-    await sees("Sign out");
+    await page.waitForSelector('[aria-label="Sign out"]');
     await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
   });
 }

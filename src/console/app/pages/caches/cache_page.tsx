@@ -27,7 +27,8 @@ const CLEAR_TEXTS = {
   },
   remove: {
     verb: "Remove",
-    effect: "All entries, the bucket and both access keys are deleted. The tokens stop working.",
+    effect: "All entries and both access keys are deleted, and the tokens stop working. " +
+      "The bucket is deleted too, unless it is a served folder or has locked entries.",
   },
 };
 

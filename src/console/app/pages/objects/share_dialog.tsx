@@ -26,7 +26,7 @@ export function ShareDialog({ bucket, path }: { readonly bucket: string; readonl
     : "this object";
   const [seconds, secondsField] = useField("86400");
   const { value: link, error } = useLoad(() => share(bucket, path, Number(seconds)), [seconds]);
-  const limit = client.session.signOn
+  const limit = client.session.sessionToken && !client.session.signIn
     ? "A link cannot outlast your session."
     : "The link expires early if your password changes or your access key is deleted.";
   return (

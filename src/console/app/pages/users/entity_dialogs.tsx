@@ -25,7 +25,7 @@ import { PolicyEditor } from "./policy_editor.tsx";
 /** The name of the inline policy that the console creates. Other clients choose their own. */
 const INLINE_NAME = "console";
 
-const DISABLED = "This group is disabled, so its policies do not apply.";
+const DISABLED = "This group is disabled, so all requests of its members are denied.";
 
 export function UserDialog({ name }: iam.Entity) {
   return (
@@ -68,6 +68,7 @@ export function GroupDialog({ name, isDisabled }: iam.Entity) {
       <Policies holder={{ kind: "Group", name }} />
       <DeleteSection noun="group" name={name} remove={() => iam.deleteGroup(name)}>
         The group's policies will no longer apply to its members. The users are not deleted.
+        {isDisabled && " They regain their other permissions."}
       </DeleteSection>
     </DetailsDialog>
   );

@@ -41,7 +41,7 @@ export function OwnKeysPage() {
         ? (
           <div class="page-body">
             <KeyList user={owner.user} isScreen />
-            <p class="hint">Each access key has the same permissions as you.</p>
+            <p class="hint">Access keys have your permissions, unless a policy limits them.</p>
           </div>
         )
         : (
