@@ -100,9 +100,9 @@ about three requests for every 2 MiB of it.
 
 While much memory is in use, listings, copies and the extraction of archives wait for their turn.
 Unread responses then wait in encrypted files in the data directory, and an event stream that has
-fallen behind ends. With \`--max-body-memory=32M\` or less, or a memory limit of at most 256 MiB, a
-Zstandard archive may have a window of 32 MiB instead of 128 MiB. Only \`zstd --long\` and \`--ultra\`
-exceed that. A copy or an archive that has waited for 15 minutes gets 503 \`SlowDown\`.
+fallen behind ends. A copy or an archive that has waited for 15 minutes gets 503 \`SlowDown\`. An
+archive from \`zstd --long\` or \`--ultra\` takes up to 128 MiB. It is refused if that would leave less
+than 64 MiB of the machine's memory or of the server's memory limit.
 
 \`--body-timeout\` ends the upload of a client that has vanished, but Deno's listener cannot close a
 single socket. Linux closes that one after about 15 minutes. Idle sockets stay open until the file

@@ -47,6 +47,7 @@ const SHARES = {
 } as const;
 
 let budgetBytes: number = USUAL_BUDGET_BYTES;
+let limitBytes = Infinity;
 
 /** Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. */
 export function memoryLimit(): number {
@@ -84,9 +85,15 @@ export function splitBodyMemory(totalBytes: number = LIMITS.bodyMemoryBytesMax) 
   };
 }
 
-/** Sets the calling thread's budget. Call it before a store is opened. */
-export function setMemoryBudget(bytes: number): void {
+/** Sets the calling thread's budget and `memoryLimit`. Call it before a store is opened. */
+export function setMemoryBudget(bytes: number, memoryBytes = Infinity): void {
   budgetBytes = bytes;
+  limitBytes = memoryBytes;
+}
+
+/** Returns the limit that was set with the budget. Unlike `memoryLimit`, needs no permissions. */
+export function knownMemoryLimit(): number {
+  return limitBytes;
 }
 
 /** Scales an amount that suits the usual budget in proportion to the actual one, within bounds. */

@@ -3,8 +3,9 @@
 import { pipeline, type Transform } from "node:stream";
 import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 import { pollIfDue } from "../async/concurrency.ts";
-import { notImplemented } from "../errors.ts";
-import { isMemoryTight } from "../memory.ts";
+import { invalidRequest, notImplemented } from "../errors.ts";
+import { MiB } from "../limits.ts";
+import { knownMemoryLimit } from "../memory.ts";
 import { decompressS2, S2_BLOCK_BYTES_MAX } from "./s2_stream.ts";
 import { READ_BUFFER_BYTES } from "../disk/files.ts";
 
@@ -16,14 +17,16 @@ interface Format {
   /** The most memory that the decompressor takes, if that exceeds its chunks. */
   readonly bytesMax?: number;
   /** The decompressor, or undefined for a format that is recognized but not supported. */
-  readonly decompress: ((compressed: Bytes) => Bytes) | undefined;
+  readonly decompress: ((compressed: Bytes, first: Uint8Array) => Bytes) | undefined;
 }
 
 const chunkSize = READ_BUFFER_BYTES;
 
 // An archive chooses its window, however small it is. Only `--long` and `--ultra` exceed 8 MiB.
 const ZSTD_WINDOW_LOG_MAX = 27; // Zstandard's own default
-const TIGHT_ZSTD_WINDOW_LOG_MAX = 25;
+const USUAL_ZSTD_WINDOW_BYTES = 8 * MiB;
+/** The part of the memory limit that the server needs beside a window. */
+const SERVER_BYTES = 64 * MiB;
 
 /** The tar end-of-archive marker: two blocks of zeros. */
 const END = new Uint8Array(1024);
@@ -38,11 +41,7 @@ const FORMATS: readonly Format[] = [
     name: "Zstandard",
     magic: [0x28, 0xb5, 0x2f, 0xfd],
     bytesMax: 2 ** ZSTD_WINDOW_LOG_MAX,
-    decompress: (compressed) => {
-      const windowLog = isMemoryTight() ? TIGHT_ZSTD_WINDOW_LOG_MAX : ZSTD_WINDOW_LOG_MAX;
-      const params = { [constants.ZSTD_d_windowLogMax]: windowLog };
-      return through(compressed, createZstdDecompress({ chunkSize, params }));
-    },
+    decompress: decompressZstd,
   },
   {
     name: "S2",
@@ -65,7 +64,9 @@ export async function* decompress(compressed: Bytes): AsyncGenerator<Uint8Array>
   const chunks = compressed[Symbol.asyncIterator]();
   const first = await chunks.next();
   if (first.done === true) return;
-  for await (const chunk of openFormat(first.value)(startingWith(first.value, chunks))) {
+  for await (
+    const chunk of openFormat(first.value)(startingWith(first.value, chunks), first.value)
+  ) {
     await pollIfDue(); // A few compressed bytes can keep the thread busy for seconds.
     yield chunk;
   }
@@ -80,13 +81,45 @@ function findFormat(first: Uint8Array): Format | undefined {
   return FORMATS.find(({ magic }) => magic.every((byte, at) => first[at] === byte));
 }
 
-function openFormat(first: Uint8Array): (compressed: Bytes) => Bytes {
+function openFormat(first: Uint8Array): NonNullable<Format["decompress"]> {
   const format = findFormat(first);
   if (format === undefined) return withEndMarker;
   if (format.decompress !== undefined) return format.decompress;
   throw notImplemented(
     `Archives in ${format.name} format cannot be extracted. Use tar with gzip, Zstandard or S2.`,
   );
+}
+
+/**
+ * Throws InvalidRequest before the window would exceed the process's memory limit. A window takes
+ * memory only as the output fills it, so either the window or the output must fit.
+ */
+async function* decompressZstd(compressed: Bytes, first: Uint8Array): AsyncGenerator<Uint8Array> {
+  const roomBytes = Math.max(knownMemoryLimit() - SERVER_BYTES, USUAL_ZSTD_WINDOW_BYTES);
+  const fittingLog = Math.min(Math.floor(Math.log2(roomBytes)), ZSTD_WINDOW_LOG_MAX);
+  const fits = findZstdWindowBytes(first) <= 2 ** fittingLog;
+  // The decompressor also applies this limit to the later frames.
+  const params = { [constants.ZSTD_d_windowLogMax]: fits ? fittingLog : ZSTD_WINDOW_LOG_MAX };
+  let size = 0;
+  for await (const chunk of through(compressed, createZstdDecompress({ chunkSize, params }))) {
+    size += chunk.length;
+    if (!fits && size > roomBytes) {
+      throw invalidRequest(
+        "The archive's Zstandard window does not fit into the server's memory. " +
+          "Compress it without --long or --ultra.",
+      );
+    }
+    yield chunk;
+  }
+}
+
+/**
+ * Returns the window of the first frame (RFC 8878, section 3.1.1.1). A frame with the single-segment
+ * flag declares none, because its whole content is its window.
+ */
+function findZstdWindowBytes([, , , , flags = 0, window = 0]: Uint8Array): number {
+  const isSingleSegment = (flags & 0x20) !== 0;
+  return isSingleSegment ? 0 : 2 ** (10 + (window >> 3)) * (1 + (window & 7) / 8);
 }
 
 /**
@@ -111,5 +144,26 @@ async function* startingWith(
  * error to its reader.
  */
 function through(compressed: Bytes, transform: Transform): Bytes {
+  catchNativeErrors(transform);
   return pipeline(compressed, transform, () => {});
+}
+
+/**
+ * Makes every error of the native decompressor fail its stream. Deno 2.9.6 catches one only in the
+ * first output buffer of each input chunk. A later one is uncaught, and the stream never ends. Deno
+ * keeps the native functions under symbols of the handle.
+ */
+function catchNativeErrors(transform: Transform): void {
+  const handle: Record<symbol, unknown> = Reflect.get(transform, "_handle") ?? {};
+  for (const key of Object.getOwnPropertySymbols(handle)) {
+    const native = handle[key];
+    if (typeof native !== "function") continue;
+    handle[key] = (...values: unknown[]): unknown => {
+      try {
+        return native.apply(handle, values);
+      } catch (error) {
+        transform.destroy(error as Error);
+      }
+    };
+  }
 }

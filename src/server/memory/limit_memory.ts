@@ -28,8 +28,9 @@ let threadCount = 1;
 
 /** Sizes the caches and buffers, and trims the heap until the result is disposed. */
 export function limitMemory(config: Config, loops: LoopTracker): Disposable {
-  const budgetBytes = memoryBudget(config.bodyMemoryBytesMax, memoryLimit());
-  setMemoryBudget(budgetBytes);
+  const limitBytes = memoryLimit();
+  const budgetBytes = memoryBudget(config.bodyMemoryBytesMax, limitBytes);
+  setMemoryBudget(budgetBytes, limitBytes);
   const blocksBytes = config.cluster === undefined ? 0 : budgetBytes * TARGET_BLOCKS_SHARE;
   setThreadCount(countThreads(config).atStart);
   return startHeapTrimmer(() => memoryTarget(threadCount, budgetBytes) + blocksBytes, loops);

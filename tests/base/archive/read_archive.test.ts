@@ -1,8 +1,10 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { packTar, type ParsedTarEntryWithData } from "modern-tar";
-import { gzipSync, zstdCompressSync } from "node:zlib";
+import { constants, gzipSync, zstdCompressSync } from "node:zlib";
+import { decompress } from "../../../src/base/archive/decompress.ts";
 import { readArchive } from "../../../src/base/archive/read_archive.ts";
 import { S3Error } from "../../../src/base/errors.ts";
+import { useMemoryBudget } from "../../support/stores/memory_budget.ts";
 
 const MiB = 1024 * 1024;
 const ENTRIES: readonly ParsedTarEntryWithData[] = [
@@ -65,6 +67,40 @@ Deno.test("input that is not an archive is rejected", async () => {
 Deno.test("decompression stops at the size limit", async () => {
   const bomb = gzipSync(await packTar([file("zeros", new Uint8Array(20 * MiB))]));
   assertEquals(await codeOf(bomb, MiB), "EntityTooLarge");
+});
+
+Deno.test("corruption after much output is rejected, and does not hang", async () => {
+  const plain = await packTar([file("zeros", new Uint8Array(4 * MiB))]);
+  const params = { [constants.ZSTD_c_checksumFlag]: 1 };
+  for (const bytes of [gzipSync(plain), zstdCompressSync(plain, { params })]) {
+    bytes[bytes.length - 1] ^= 1;
+    const chunks = decompress(ReadableStream.from([bytes]));
+    await assertRejects(() => Array.fromAsync(chunks, ({ length }) => length));
+  }
+});
+
+Deno.test("a Zstandard window is refused only if it would exceed the memory limit", async () => {
+  /** Returns a frame without a content size, as from a pipe, with one run of zeros per block. */
+  const frame = (windowLog: number, sizeMib: number): number[] => {
+    const blocks = Array.from(
+      { length: 8 * sizeMib },
+      (_, n) => [n === 8 * sizeMib - 1 ? 3 : 2, 0, 16, 0],
+    );
+    return [0x28, 0xb5, 0x2f, 0xfd, 0, windowLog - 10 << 3, ...blocks.flat()];
+  };
+  const extract = async (limitMib: number, ...frames: number[][]): Promise<number> => {
+    using _budget = useMemoryBudget(32 * MiB, limitMib * MiB);
+    let size = 0;
+    const input = ReadableStream.from([Uint8Array.from(frames.flat())]);
+    for await (const chunk of decompress(input)) size += chunk.length;
+    return size / MiB;
+  };
+  assertEquals(await extract(256, frame(27, 9)), 9);
+  // This limit leaves 8 MiB, into which either the window or the output must fit.
+  assertEquals(await extract(72, frame(23, 9)), 9);
+  assertEquals(await extract(72, frame(27, 8)), 8);
+  await assertRejects(() => extract(72, frame(27, 9)), S3Error, "without --long or --ultra");
+  await assertRejects(() => extract(72, frame(23, 1), frame(27, 9)));
 });
 
 Deno.test("an input stream error is not reported as a corrupt archive", async () => {
