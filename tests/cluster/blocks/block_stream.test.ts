@@ -1,16 +1,22 @@
 /** Tests the streaming of byte ranges from a list of blocks. */
 
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { concat } from "@std/bytes/concat";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { piecesOf, readBlocks } from "../../../src/cluster/blocks/blobs/block_stream.ts";
 import { type BlockRef, packBlocks, unpackBlocks } from "../../../src/cluster/blocks/block.ts";
-import { BlockMemory, OpenBlock } from "../../../src/cluster/blocks/blobs/open_blocks.ts";
+import {
+  BlockMemory,
+  FEW_READERS_MAX,
+  OpenBlock,
+} from "../../../src/cluster/blocks/blobs/open_blocks.ts";
 import { MiB } from "../../../src/base/limits.ts";
 import { memoryFor } from "../../../src/base/memory.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 import { withSeed } from "../../support/seed.ts";
 import { StepTimers } from "../../support/step_timers.ts";
+
+const CROWD = FEW_READERS_MAX + 1;
 
 function stream(blocks, fetcher, range?, memory = new BlockMemory(new StepTimers())) {
   return readBlocks(blocks, (block) => new OpenBlock(block, fetcher, memory), memory, range);
@@ -44,20 +50,26 @@ async function stallReaders(count: number, alterSpan = (bytes) => bytes) {
 }
 
 Deno.test("stream: stalled readers stay in the budget, keep nobody out, and can continue", async () => {
-  const { fetched, heldBytes, overtake, finish } = await stallReaders(12);
+  const { fetched, heldBytes, overtake, finish } = await stallReaders(CROWD);
   assertEquals(heldBytes(), 4 * MiB);
   await overtake();
   await finish();
   // No block was fetched a second time, and all were freed.
-  assertEquals([fetched.length, heldBytes()], [2 * 13, 0]);
+  assertEquals([fetched.length, heldBytes()], [2 * (CROWD + 1), 0]);
+});
+
+Deno.test("stream: a few readers keep their blocks under a small budget", async () => {
+  const { heldBytes, finish } = await stallReaders(20, () => fail("a piece was read again"));
+  assertEquals(heldBytes(), 20 * MiB);
+  await finish();
 });
 
 Deno.test("stream: a damaged, short or missing piece of an evicted block is never sent", async () => {
   const flip = (bytes) => (bytes[bytes.length - 1] ^= 1, bytes);
   for (const alter of [flip, (bytes) => bytes.subarray(0, 16_384), () => undefined]) {
-    const { fetched, finish } = await stallReaders(6, alter);
+    const { fetched, finish } = await stallReaders(CROWD, alter);
     await finish();
-    assert(fetched.length > 2 * 6);
+    assert(fetched.length > 2 * CROWD);
   }
 });
 

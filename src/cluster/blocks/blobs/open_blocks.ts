@@ -17,6 +17,11 @@ import type { BlockExchange } from "../exchange/block_exchange.ts";
 
 const FETCH_TURN_MS = 2_000;
 const PIECE_BYTES = 16 * KiB;
+/**
+ * Up to this many readers may each hold a block, even beyond a small budget. They use the memory
+ * that a crowd's connections would take. Evictions would cost them a sixth of their speed.
+ */
+export const FEW_READERS_MAX = 32;
 
 type Bytes = Uint8Array<ArrayBuffer>;
 export type Fetcher = Pick<BlockExchange, "fetch"> & Partial<Pick<BlockExchange, "fetchSpan">>;
@@ -45,8 +50,9 @@ export class BlockMemory {
   /** Counts the block as the most recently read one, and evicts others to make room for it. */
   touch(block: OpenBlock): void {
     if (!this.#held.delete(block)) this.#heldBytes += block.size;
+    const ownBytes = this.readers <= FEW_READERS_MAX ? this.readers * LIMITS.blockBytes : 0;
     for (const oldest of this.#held) {
-      if (this.#heldBytes <= this.#bytesMax) break;
+      if (this.#heldBytes <= Math.max(this.#bytesMax, ownBytes)) break;
       oldest.evict();
     }
     this.#held.add(block);
