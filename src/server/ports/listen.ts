@@ -13,6 +13,8 @@ import {
 import { type Handler, HttpPort, type PlainHandler } from "../../base/http/http_port.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
+import { S3Error } from "../../base/errors.ts";
+import { DamagedBytes } from "../../store/encryption/decrypt_range.ts";
 import { hasTlsChanged, readTls, type TlsPem } from "./tls_files.ts";
 
 /** Without `http`, the listener is `Deno.serve`. */
@@ -33,7 +35,7 @@ export const CAN_SHARE_PORT = Deno.build.os === "linux" && "listenDatagram" in D
 
 export interface PortOptions {
   readonly handler: Handler;
-  /** Receives the failures of the open port. */
+  /** Receives the failures of the open port, and of the bodies that it sends. */
   readonly onFault: (error: unknown) => void;
   /** Defaults to `Deno.serve`. */
   readonly serve?: Serve;
@@ -60,10 +62,11 @@ export class OpenPort {
     tls: TlsPem | undefined,
     options: PortOptions,
   ): Promise<OpenPort> {
+    const onFault = (error: unknown): void => options.onFault(explainFault(error));
     if (config.http?.listener !== "node") {
-      return new OpenPort(openDenoListener(config, tls, options), tls);
+      return new OpenPort(openDenoListener(config, tls, { ...options, onFault }), tls);
     }
-    const { handler, onFault, counts = createConnectionCounts(), loops = UNTRACKED } = options;
+    const { handler, counts = createConnectionCounts(), loops = UNTRACKED } = options;
     // Loaded on demand, because `node:http` would slow down every start.
     const { NodePort } = await import("../../base/http/node/node_port.ts");
     const listener = await NodePort.open({
@@ -130,7 +133,12 @@ function openDenoListener(
 ): Listener {
   // A new certificate needs a second server on the port.
   const isShared = CAN_SHARE_PORT && !(isExclusive && tls === undefined);
-  const common = { hostname: host, reusePort: isShared, onListen: () => {} };
+  // Deno also calls this for a body that fails. By default it prints the error, bypassing the log.
+  const onError = (error: unknown): Response => {
+    onFault(error);
+    return new Response(null, { status: 500 });
+  };
+  const common = { hostname: host, reusePort: isShared, onListen: () => {}, onError };
   const http = new HttpPort({
     serve: (port, signal, handler) => serve({ ...common, port, signal, ...tls }, handler),
     port,
@@ -148,6 +156,12 @@ function openDenoListener(
       return http.replace();
     },
   };
+}
+
+/** Omits the stack trace of a body that has failed because of its data, which is not a bug. */
+function explainFault(error: unknown): unknown {
+  if (error instanceof S3Error) return `a download was cut short: ${error.message || error.code}`;
+  return error instanceof DamagedBytes ? `a download was cut short: ${error.message}` : error;
 }
 
 function listenFailure({ host, port, tls }: PortConfig, error: unknown) {

@@ -1,11 +1,17 @@
 /** The scrub and verified reads on a single server. repair.test.ts covers repairs and clusters. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { AwsClient } from "aws4fetch";
 import { MAINTENANCE } from "../../../src/cli/maintenance.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { showStatus } from "../../../src/cli/commands/status_command.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
+import { createServerLog } from "../../../src/server/log/server_log.ts";
+import { startServer } from "../../../src/server/start_server.ts";
+import { DAMAGED_MESSAGE } from "../../../src/store/damaged_objects.ts";
 import { patternBytes } from "../../support/bytes.ts";
+import { flipByte } from "../../support/disks/flip_byte.ts";
+import { findFreePorts } from "../../support/programs/free_ports.ts";
 import { ScrubbedServer } from "../../support/programs/scrubbed_server.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
@@ -212,3 +218,27 @@ Deno.test("a running server learns of the damage that zs3 check finds", async ()
   const unsigned = await fetch(`${server.url}/_zs3/scrub`, { method: "POST", headers });
   assertMatch(await unsigned.text(), /AccessDenied/);
 });
+
+for (const listener of ["deno", "node"]) {
+  Deno.test(`--http=${listener} logs a download that is cut short without a stack trace`, async () => {
+    await using dir = await TempDir.make();
+    const lines: string[] = [];
+    const flags = [`--data-dir=${dir.path}`, `--port=${findFreePorts(1)}`, `--http=${listener}`];
+    const config = parseConfig(
+      [...flags, "--buckets=bkt", "--console-port=off", "--threads=1"],
+      {},
+    );
+    const log = createServerLog(config, (line) => lines.push(line));
+    await using stack = new AsyncDisposableStack();
+    const { url } = stack.adopt(await startServer(config, { log }), (server) => server.close());
+    const keys = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
+    const client = new AwsClient({ ...keys, service: "s3", retries: 0 });
+    await (await client.fetch(`${url}/bkt/key`, { method: "PUT", body: LARGE })).text();
+    const file = `${dir.path}/bkt/key`;
+    await until(() => Deno.stat(file).then(() => true, () => false), "the object's file");
+    await flipByte(file, LARGE.length - 1);
+    await assertRejects(async () => await (await client.fetch(`${url}/bkt/key`)).bytes());
+    const fault = `fault: a download was cut short: ${DAMAGED_MESSAGE}`;
+    await until(() => lines.some((line) => line.endsWith(fault)), () => `the fault in ${lines}`);
+  });
+}
