@@ -19,7 +19,7 @@ import { authorize } from "./s3/authorize.ts";
 import { findTagsRequest } from "./s3/buckets/bucket_tagging.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
 import { startPrefetch } from "./s3/prefetch.ts";
-import type { Address } from "./protocol/operation.ts";
+import type { Address, Operation } from "./protocol/operation.ts";
 import {
   findHostBucket,
   parseAddress,
@@ -140,7 +140,7 @@ export async function answerS3(
   // 6. Run the handler.
   const call = { request, caller, payload, services, admit };
   const run: typeof handle = LISTINGS.has(operation.name)
-    ? (call) => state.replies.list(caller, info.completed, () => handle(call))
+    ? (call) => state.replies.list(caller, sourceOf(operation), info.completed, () => handle(call))
     : handle;
   const reply = await (
     state.testing?.handle({ exchange, recognized: { ...recognized, handle: run }, call }) ??
@@ -148,6 +148,11 @@ export async function answerS3(
   );
   if (operation.name === "GetObject" && isSandboxed(services)) sandboxObject(reply.headers);
   return reply;
+}
+
+/** Names the data that a listing reads. Its operation and its bucket decide the disk. */
+function sourceOf(operation: Operation): string {
+  return `${operation.name} ${"bucket" in operation ? operation.bucket : ""}`;
 }
 
 /** Parses the URL and the headers. Throws if this node has not joined its cluster yet. */

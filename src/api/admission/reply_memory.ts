@@ -1,6 +1,7 @@
 /** Limits the memory of the documents that the server builds and that clients have not read yet. */
 
 import { Buffer } from "node:buffer";
+import { KeyedSemaphore } from "../../base/async/keyed_semaphore.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
 import { Turns } from "../../base/async/turns.ts";
@@ -28,6 +29,8 @@ export class ReplyMemory {
   readonly #pages: Turns;
   /** The pages of each user, who gets half of the turns. The key is from `findUserCounter`. */
   readonly #userPages = new Map<number | undefined, Turns>();
+  /** The pages of each user from one source, including those that have outlasted their turns. */
+  readonly #sourcePages = new KeyedSemaphore(memoryFor("listings"));
 
   constructor(staging: Pick<Staging, "keep">, timers: Timers = systemTimers) {
     this.#staging = staging;
@@ -35,21 +38,28 @@ export class ReplyMemory {
     this.#pages = new Turns(memoryFor("listings"), timers, PAGE_TURN_MS);
   }
 
-  /** Builds a list page when there is memory for it, and passes it to `hold`. */
+  /**
+   * Builds a list page when there is memory for it, and passes it to `hold`. `source` names what is
+   * listed. The listings of a slow source wait for each other, and take no turns meanwhile.
+   */
   list(
     caller: Caller,
+    source: string,
     completed: Promise<void>,
     build: () => Reply | Promise<Reply>,
   ): Promise<Reply> {
+    const user = findUserCounter(caller);
     const own = this.#userPages.getOrInsertComputed(
-      findUserCounter(caller),
+      user,
       () => new Turns(memoryFor("listings") / 2, this.#timers, PAGE_TURN_MS),
     );
     const buildAndHold = async (): Promise<Reply> => {
       const reply = await build();
       return reply.isLarge ? await this.hold(reply, completed, false) : reply;
     };
-    return own.run(PAGE_BYTES, () => this.#pages.run(PAGE_BYTES, buildAndHold));
+    const inTurn = (): Promise<Reply> =>
+      own.run(PAGE_BYTES, () => this.#pages.run(PAGE_BYTES, buildAndHold));
+    return this.#sourcePages.run(`${user} ${source}`, PAGE_BYTES, inTurn);
   }
 
   /**

@@ -105,6 +105,7 @@ async function answerPath(
   if (index !== undefined) return await answerObject(exchange, call, index);
   return await state.replies.list(
     { kind: "anonymous" },
+    `link ${link.bucket}`,
     exchange.info.completed,
     () => answerList(exchange, visit, path),
   );

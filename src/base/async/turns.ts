@@ -4,6 +4,7 @@ import { type Timers, waitAtMost } from "./timers.ts";
 /**
  * Limits the total weight of concurrent work, in FIFO order. Work that takes longer than `turnMs`
  * continues but stops counting, so that a hanging disk or peer delays only the work that needs it.
+ * Such work needs another bound: a timeout, or a limit for each disk.
  */
 export class Turns {
   readonly #semaphore: Semaphore;

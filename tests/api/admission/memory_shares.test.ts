@@ -9,16 +9,19 @@ import { Reply } from "../../../src/api/protocol/reply.ts";
 import { decompressorBytes } from "../../../src/base/archive/decompress.ts";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
+import { diskFiles } from "../../../src/base/disk/files.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { openChunkStream, READS_MAX } from "../../../src/base/http/chunk_stream.ts";
 import { KiB, MiB } from "../../../src/base/limits.ts";
 import { memoryFor, setMemoryBudget, SHARE_WAIT_MS_MAX } from "../../../src/base/memory.ts";
+import { BlockFiles } from "../../../src/cluster/blocks/disks/block_files.ts";
 import { FileBlobs } from "../../../src/standalone/objects/file_blobs.ts";
 import { Staging } from "../../../src/store/staging.ts";
 import { COPY_BYTES } from "../../../src/store/store_core.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { openTestServer, textOf } from "../../support/clients/s3_client.ts";
 import { StepTimers } from "../../support/step_timers.ts";
+import { TempDir } from "../../support/temp_dir.ts";
 
 setMemoryBudget(128 * MiB);
 
@@ -95,16 +98,59 @@ Deno.test("one user's listings take half of the turns, and hanging ones lose the
   const turns = memoryFor("listings") / PAGE_BYTES / 2;
   let started = 0;
   for (let n = 0; n <= turns; n++) {
-    memory.list({ kind: "anonymous" }, NEVER, () => (started++, NEVER));
+    memory.list({ kind: "anonymous" }, "bkt", NEVER, () => (started++, NEVER));
   }
   const other = await memory.list(
     { kind: "signed", role: "admin" },
+    "bkt",
     NEVER,
     () => new Reply("page"),
   );
   assertEquals([started, other.body], [turns, "page"]);
   await timers.pass(PAGE_TURN_MS);
   assertEquals(started, turns + 1);
+});
+
+Deno.test("the listings of a slow bucket stay in the share, and let others pass", async () => {
+  const server = await openTestServer();
+  const send = server.as("admin");
+  for (const bucket of ["slow", "fast"]) await send("PUT", `/${bucket}`);
+  const { after } = systemTimers;
+  using _restore = { [Symbol.dispose]: () => void (systemTimers.after = after) };
+  systemTimers.after = (ms, callback) => after(ms === PAGE_TURN_MS ? 0 : ms, callback);
+  const disk = Promise.withResolvers<void>();
+  const list = server.store.list.bind(server.store);
+  server.store.list = async (bucket, ...rest) => {
+    if (bucket === "slow") await disk.promise;
+    return await list(bucket, ...rest);
+  };
+  const mostPages = watch(server.store, "list");
+  const slow = Array.from({ length: 20 }, () => send("GET", "/slow?list-type=2"));
+  // Each of these listings queues for a turn behind the slow ones that are waiting for theirs.
+  for (let n = 0; n < 20; n++) assertEquals((await send("GET", "/fast?list-type=2")).status, 200);
+  disk.resolve();
+  assertEquals(new Set((await Promise.all(slow)).map(({ status }) => status)), new Set([200]));
+  assert(mostPages() <= memoryFor("listings") / PAGE_BYTES + 1, `${mostPages()} pages`);
+});
+
+Deno.test("the block reads of a slow disk stay in the share, and let other disks pass", async () => {
+  await using dir = await TempDir.make();
+  Deno.writeFileSync(`${dir.path}/block`, patternBytes(MiB));
+  const openDisk = (read) => {
+    const files = Object.create(diskFiles);
+    files.stat = () => diskFiles.stat(`${dir.path}/block`);
+    files.open = () => ({ read, [Symbol.dispose]() {} });
+    return new BlockFiles({ dataDir: dir.path, durability: "relaxed", files, folders: [] });
+  };
+  const disk = Promise.withResolvers<void>();
+  let heldBytes = 0;
+  const slow = openDisk(({ length }) => (heldBytes += length, disk.promise.then(() => length)));
+  const hash = "0".repeat(64);
+  const reads = Array.from({ length: 20 }, () => slow.read(hash));
+  assertEquals((await openDisk(({ length }) => Promise.resolve(length)).read(hash)).length, MiB);
+  assertEquals(heldBytes, memoryFor("fetchedBlocks"));
+  disk.resolve();
+  for (const bytes of await Promise.all(reads)) assertEquals(bytes.length, MiB);
 });
 
 Deno.test("concurrent listings and copies all succeed, a few at a time", async () => {
@@ -129,7 +175,7 @@ Deno.test("concurrent listings and copies all succeed, a few at a time", async (
   assert(mostWrites() <= memoryFor("copies") / COPY_BYTES, `${mostWrites()} copies`);
 });
 
-Deno.test("Zstandard archives are extracted in turn, and a huge window is refused", async () => {
+Deno.test("Zstandard archives are extracted in turn, even with a large window", async () => {
   const server = await openTestServer();
   const send = server.as("admin");
   await send("PUT", "/bkt");
@@ -148,7 +194,7 @@ Deno.test("Zstandard archives are extracted in turn, and a huge window is refuse
   const mostPuts = watch(server.store, "put");
   assertEquals(await Promise.all(["a", "b", "c"].map((name) => put(name, 23))), Array(3).fill());
   assertEquals(mostPuts(), 1);
-  assertEquals(await put("d", 27), "InvalidRequest");
+  assertEquals(await put("d", 27), undefined);
 });
 
 Deno.test("a copy or an archive that waits too long for its share gets SlowDown", async () => {

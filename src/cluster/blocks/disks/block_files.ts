@@ -5,7 +5,9 @@
 
 import { type Random, systemRandom } from "../../../base/async/clock.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { memoryFor } from "../../../base/memory.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
 import {
   DISCARD_CONCURRENCY,
   errorCodeOf,
@@ -55,6 +57,8 @@ export class BlockFiles {
   /** The subdirectories in which a write has failed, and which have not been writable since. */
   readonly #failedFolders = new Set<string>();
   readonly #probes: readonly DirectoryProbe[];
+  /** The buffers of the reads in progress, which would accumulate on a slow disk. */
+  readonly #readBytes = new Semaphore(memoryFor("fetchedBlocks"));
 
   constructor(options: BlockFilesOptions) {
     this.#dataDir = options.dataDir;
@@ -96,6 +100,7 @@ export class BlockFiles {
     using file = await this.#queued.open(blockPath(this.#dataDir, hash));
     if (file === undefined) return undefined;
     if (start > 0) file.seekSync(start);
+    using _memory = await this.#readBytes.acquireUpTo(end - start);
     const bytes = new Uint8Array(end - start);
     return bytes.subarray(0, await fill(bytes, file));
   }
