@@ -20,7 +20,7 @@ import type {
 } from "../object_store.ts";
 import type { BytesInfo, CustomerKey, Encryption, EncryptionRequest } from "./encryption.ts";
 import type { MasterKeys } from "./master_keys.ts";
-import { makeObjectKey, openObjectKey, requireCustomerKey } from "./object_key.ts";
+import { makeObjectKey, type ObjectKey, openObjectKey, requireCustomerKey } from "./object_key.ts";
 import { encryptBody } from "./encrypt_body.ts";
 import { encryptedSize, type PlainPart, TRAILER_BYTES } from "./chunk_format.ts";
 import { encodeTrailer, parseTrailer } from "./trailer.ts";
@@ -91,7 +91,8 @@ export class EncryptedBlobs<Blob> {
     );
     return encryption === undefined
       ? this.write(target, body, mustEncrypt ? DEFAULT_ENCRYPTION : undefined)
-      : this.#seal(target, body, encryption, customerKey);
+      : openObjectKey(encryption, customerKey, this.#masterKeys)
+        .then((key) => this.#seal(target, body, { key, encryption }));
   }
 
   /**
@@ -139,8 +140,7 @@ export class EncryptedBlobs<Blob> {
     parts: readonly SourcePart[] | undefined,
     readPart: (part: SourcePart, start: number) => Body,
   ): Promise<Encrypted<Blob>> {
-    const encryption = await makeObjectKey(request, this.#masterKeys);
-    const objectKey = await openObjectKey(encryption, undefined, this.#masterKeys);
+    const { encryption, key: objectKey } = await makeObjectKey(request, this.#masterKeys);
     const pieces = parts ?? [{ number: ONLY_PART, size }];
     const etags: string[] = [];
     async function* sealParts(): Body {
@@ -218,18 +218,14 @@ export class EncryptedBlobs<Blob> {
     body: Body,
     request: EncryptionRequest,
   ): Promise<Written<Blob>> {
-    const customerKey = request.kind === "customer" ? request.key : undefined;
-    const encryption = await makeObjectKey(request, this.#masterKeys);
-    return await this.#seal(target, body, encryption, customerKey);
+    return await this.#seal(target, body, await makeObjectKey(request, this.#masterKeys));
   }
 
   async #seal(
     target: BlobTarget,
     body: Body,
-    encryption: Encryption,
-    customerKey: CustomerKey | undefined,
+    { key, encryption }: ObjectKey,
   ): Promise<Written<Blob>> {
-    const key = await openObjectKey(encryption, customerKey, this.#masterKeys);
     const number = target.part?.number ?? ONLY_PART;
     const { sizeHint } = target;
     // S3 uses the MD5 of the plaintext as the ETag only with SSE-S3.

@@ -15,12 +15,30 @@ const KEY_BYTES = 32;
 /** The chunk position used for wrapping a key. No object has a part 0, so it cannot collide. */
 const WRAPPED = { part: 0, index: 0, isLast: true } as const;
 
-/** Generates a data key and returns it wrapped. Throws KMS.NotFoundException or NotImplemented. */
+/** The imported form of each master key and SSE-C key, for as long as its bytes are in use. */
+const wrappingKeys = new WeakMap<Uint8Array, Promise<CryptoKey>>();
+
+/** A data key, and the metadata that holds its wrapped form. */
+export interface ObjectKey {
+  readonly key: CryptoKey;
+  readonly encryption: Encryption;
+}
+
+/** Generates a data key. Throws KMS.NotFoundException or NotImplemented. */
 export async function makeObjectKey(
   request: EncryptionRequest,
   masterKeys: MasterKeys,
-): Promise<Encryption> {
+): Promise<ObjectKey> {
   const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
+  const encryption = await wrapAsRequested(bytes, request, masterKeys);
+  return { key: await importKey(bytes), encryption };
+}
+
+async function wrapAsRequested(
+  bytes: Uint8Array<ArrayBuffer>,
+  request: EncryptionRequest,
+  masterKeys: MasterKeys,
+): Promise<Encryption> {
   if (request.kind === "customer") {
     const { md5, bytes: wrapping } = request.key;
     return { kind: "customer", keyId: md5, wrappedKey: await wrap(bytes, wrapping) };
@@ -93,7 +111,7 @@ export async function openObjectKey(
   const keys = customerKey ? [customerKey] : masterKeys.all.filter((key) => hasName(key, keyId));
   const wrapped = Uint8Array.fromBase64(encryption.wrappedKey);
   for (const wrapping of keys) {
-    const bytes = await decryptChunk(await importKey(wrapping.bytes), WRAPPED, wrapped);
+    const bytes = await decryptChunk(await importWrapping(wrapping.bytes), WRAPPED, wrapped);
     if (bytes !== undefined) return await importKey(bytes);
   }
   if (usesMasterKey(encryption)) masterKeys.noteFailure(keyId);
@@ -140,8 +158,12 @@ async function wrap(
   bytes: Uint8Array<ArrayBuffer>,
   wrapping: Uint8Array<ArrayBuffer>,
 ): Promise<string> {
-  const [nonce, encrypted] = await encryptChunk(await importKey(wrapping), WRAPPED, bytes);
+  const [nonce, encrypted] = await encryptChunk(await importWrapping(wrapping), WRAPPED, bytes);
   return nonce.toBase64() + encrypted.toBase64(); // the 12-byte nonce needs no base64 padding
+}
+
+function importWrapping(bytes: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
+  return wrappingKeys.getOrInsertComputed(bytes, () => importKey(bytes));
 }
 
 function importKey(bytes: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
