@@ -428,6 +428,31 @@ Deno.test("the sums of a large file go to the disk as they are computed", async 
   assert(Deno.statSync(sumsPath(temp.path)).size < content.size / 5000);
 });
 
+Deno.test("the sums of 200 parts are joined in two transactions", async () => {
+  await using temp = await TempDir.make();
+  Deno.mkdirSync(`${temp.path}/.index`);
+  let writes = 0;
+  const hasRoom = () => ++writes > 0;
+  using sums = new SumStore({ table: new SumTable(temp.path, diskFiles), hasRoom });
+  const parts = [];
+  for (let size = 1; size <= 200; size++) {
+    const bytes = patternBytes(size);
+    await using recorder = sums.record();
+    recorder.update(bytes);
+    await recorder.save(md5(bytes));
+    parts.push({ hash: md5(bytes), size });
+  }
+  writes = 0;
+  const whole = { hash: "ab".repeat(16), size: 200 * 201 / 2 };
+  await sums.join(whole.hash, parts);
+  assertEquals(writes, 2);
+  let start = 0;
+  for (const part of parts) {
+    const expected = { start, end: start += part.size, sums: sums.find(part, 0).sums };
+    assertEquals({ ...sums.find(whole, expected.start) }, expected);
+  }
+});
+
 Deno.test("a large file keeps its saved sums if saving them again fails", async () => {
   await using temp = await TempDir.make();
   Deno.mkdirSync(`${temp.path}/.index`);

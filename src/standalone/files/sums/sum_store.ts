@@ -149,22 +149,28 @@ export class SumStore implements Disposable {
   /** Concatenates the runs of `sources` under another id. Returns false at the first gap. */
   async #copy(sources: readonly { id: number; size: number }[], to: number): Promise<boolean> {
     const turn = new TimeSlice();
+    // A part usually has only a few runs, so several parts share a transaction.
+    const moved: Run[] = [];
+    const flush = (): boolean => moved.length === 0 || this.#write(to, moved.splice(0));
     let base = 0;
     for (const { id, size } of sources) {
       for (let offset = 0; offset < size;) {
-        const runs = this.#table?.list(id, offset, BATCH_RUNS).filter(({ end }) => end <= size);
-        const moved = runs?.map((run) => ({
-          ...run,
-          start: base + run.start,
-          end: base + run.end,
-        }));
-        if (runs?.[0]?.start !== offset || !this.#write(to, moved ?? [])) return false;
+        const listed = this.#table?.list(id, offset, BATCH_RUNS - moved.length) ?? [];
+        const runs = listed.filter(({ end }) => end <= size);
+        if (runs[0]?.start !== offset) {
+          flush();
+          return false;
+        }
+        for (const run of runs) {
+          moved.push({ ...run, start: base + run.start, end: base + run.end });
+        }
+        if (moved.length === BATCH_RUNS && !flush()) return false;
         offset = runs.at(-1)?.end ?? size;
         if (turn.isOver) await turn.rest();
       }
       base += size;
     }
-    return true;
+    return flush();
   }
 
   #write(id: number, runs: readonly Run[]): boolean {
