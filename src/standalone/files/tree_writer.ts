@@ -143,7 +143,7 @@ export class TreeWriter {
     }
     const path = choosePath(this.#tree, bucket, key);
     const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
-    return this.#place(bucket, path, { from: temp, access }, others);
+    return this.#place(bucket, path, { from: temp, access, isFirst: !found }, others);
   }
 
   #place(bucket: string, path: string, source: Source, others: readonly string[]): TreeChange {

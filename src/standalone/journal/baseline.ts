@@ -78,7 +78,7 @@ export function findPredecessors(
   const next: Predecessor[] = pending?.action === "write"
     ? [[pending.size, pending.mtime, null]]
     : describe(() => temp === undefined ? undefined : tree.files.stat(tree.temps.path(temp)));
-  return [...next, ...describe(() => tree.findFile(bucket, key)?.stat)];
+  return [...next, ...describe(() => tree.findFile(bucket, key, true)?.stat)];
 }
 
 export function baselineOf(stat: FileStat | undefined): string {

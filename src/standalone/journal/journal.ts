@@ -116,7 +116,12 @@ export class Journal {
 
   /** Returns the names of the temp files that entries refer to. */
   temps(): string[] {
-    return this.#entries.list().flatMap((entry) => entry.temp ?? []);
+    return this.#entries.temps();
+  }
+
+  /** Returns whether an entry refers to the temp file. */
+  usesTemp(name: string): boolean {
+    return this.#entries.usesTemp(name);
   }
 
   /** The number of unsettled entries and the total size of their bodies. */

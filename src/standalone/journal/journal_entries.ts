@@ -7,6 +7,8 @@ import { idOf, type JournalEntry } from "./journal_entry.ts";
 export class JournalEntries {
   readonly #movingFiles: ChangedKeys | undefined;
   readonly #entries = new Map<string, JournalEntry>();
+  /** The number of entries that refer to each temp file. */
+  readonly #tempUses = new Map<string, number>();
   #bytes = 0;
 
   /** `movingFiles` notifies workers which keys have files that lag behind the catalog. */
@@ -31,6 +33,15 @@ export class JournalEntries {
     return this.#entries.size === 0 ? undefined : this.#entries.get(objectId(bucket, key));
   }
 
+  /** Returns the names of the temp files that entries refer to. */
+  temps(): string[] {
+    return [...this.#tempUses.keys()];
+  }
+
+  usesTemp(name: string): boolean {
+    return this.#tempUses.has(name);
+  }
+
   /** Returns whether the entry has neither settled nor been superseded. */
   isCurrent(entry: JournalEntry): boolean {
     return this.#entries.get(idOf(entry)) === entry;
@@ -41,7 +52,7 @@ export class JournalEntries {
     const id = idOf(entry);
     const older = this.#entries.get(id);
     if (older !== undefined) {
-      this.#bytes -= older.size;
+      this.#count(older, -1);
       older.body = undefined;
       if (!older.isMaterialized) entry.behindSinceMs = older.behindSinceMs;
       // The older temp file is retained until this entry is durable, because a power cut would
@@ -50,7 +61,7 @@ export class JournalEntries {
       if (older.temp !== undefined && !older.isMaterialized) entry.obsoleteTemps.push(older.temp);
     }
     this.#entries.set(id, entry);
-    this.#bytes += entry.size;
+    this.#count(entry, 1);
     this.#movingFiles?.begin(id);
     if (older?.isMaterialized === false) this.#movingFiles?.end(id);
   }
@@ -59,7 +70,7 @@ export class JournalEntries {
   remove(entry: JournalEntry): void {
     if (!this.isCurrent(entry)) return;
     this.#entries.delete(idOf(entry));
-    this.#bytes -= entry.size;
+    this.#count(entry, -1);
   }
 
   markMaterialized(entry: JournalEntry): void {
@@ -71,5 +82,13 @@ export class JournalEntries {
   markPending(entry: JournalEntry): void {
     entry.isMaterialized = false;
     this.#movingFiles?.begin(idOf(entry));
+  }
+
+  #count({ size, temp }: JournalEntry, sign: 1 | -1): void {
+    this.#bytes += sign * size;
+    if (temp === undefined) return;
+    const uses = (this.#tempUses.get(temp) ?? 0) + sign;
+    if (uses === 0) this.#tempUses.delete(temp);
+    else this.#tempUses.set(temp, uses);
   }
 }

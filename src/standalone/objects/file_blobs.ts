@@ -305,7 +305,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (blob.kind === "part" && blob.held) {
       await partFiles.releaseReservation(blob.held.name, blob.held.place);
     }
-    if (blob.kind === "temp" && !journal.temps().includes(blob.temp)) {
+    if (blob.kind === "temp" && !journal.usesTemp(blob.temp)) {
       await temps.discard([blob.temp]);
     }
   }

@@ -127,9 +127,8 @@ export async function changeKey<Answer>(
 
 /** Removes the prepared temp files that no journal entry refers to. */
 function discardUnused({ journal, temps }: FileStoreContext, prepared: Prepared): Promise<void> {
-  const used = journal.temps();
   const own = [...prepared.restored.values()].concat(prepared.spilled?.temp ?? []);
-  return temps.discard(own.filter((temp) => !used.includes(temp)));
+  return temps.discard(own.filter((temp) => !journal.usesTemp(temp)));
 }
 
 /** One attempt to apply a rule within a transaction. */
