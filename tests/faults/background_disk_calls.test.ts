@@ -13,6 +13,7 @@ import { mayMount, Mount } from "../support/disks/mount.ts";
 import { runInProcess } from "../support/programs/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const ignore = !await mayMount();
 // The test's own calls must not be recorded.
@@ -28,6 +29,7 @@ const LIFECYCLE = `<LifecycleConfiguration><Rule><Status>Enabled</Status>
   </Rule></LifecycleConfiguration>`;
 
 Deno.test("no background work makes a synchronous call to an extra disk", { ignore }, async () => {
+  using _copies = letCopiesRun();
   await using stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
   const roots = { served: `${path}/folder`, mounted: `${path}/data/mounted` };

@@ -16,6 +16,7 @@ import { assertStatusAgrees } from "../support/status_agrees.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const ignore = !findTool("bindfs") || !await mayMount();
 const ROUNDS = IS_EXHAUSTIVE ? 5 : 1;
@@ -115,6 +116,7 @@ Deno.test(
   "a busy folder, bucket or mirror hangs alone, and loses nothing",
   { ignore },
   async () => {
+    using _copies = letCopiesRun();
     await using setup = await openSetup("server");
     await using program = await setup.start();
     const buckets = ["served", "mounted", "other"];
@@ -175,6 +177,7 @@ for (const kind of ["server", "node"] as const) {
   // The test waits for the real time limits. base/disk/disk.test.ts covers them in virtual time.
   if (!IS_EXHAUSTIVE) continue;
   Deno.test(name, { ignore }, async () => {
+    using _copies = letCopiesRun();
     await using setup = await openSetup(kind);
     await using programs = new AsyncDisposableStack();
     const own = kind === "server" ? ["served", "mounted"] : [];

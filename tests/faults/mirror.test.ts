@@ -12,6 +12,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
 import { untilCopied } from "../support/copies/until_copied.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const Bucket = "photos";
 const exists = (path: string) => Deno.stat(path).then(Boolean, () => false);
@@ -27,6 +28,7 @@ async function awaitReport({ url }: Program, isWanted: (report) => boolean): Pro
 
 Deno.test("zs3 starts on the mirror of a server that was killed while it copied", () =>
   withSeed(import.meta.url, async (random) => {
+    using _copies = letCopiesRun();
     await using temp = await TempDir.make();
     const [dataDir, mirror, copy] = ["data", "mirror", "copy"].map((it) => `${temp.path}/${it}`);
     const flags = [`--buckets=${Bucket}`, `--replicate=*=${mirror}`, "--threads=1"];

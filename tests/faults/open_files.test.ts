@@ -11,6 +11,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
 import { expectFaults, NO_DESCRIPTORS } from "../support/internal_errors.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const prlimit = findTool("prlimit");
 /** Each upload needs a connection and a file, so these exceed the limit. */
@@ -27,6 +28,7 @@ for (const kind of IS_EXHAUSTIVE ? ["server", "node"] : ["server"]) {
     `a ${kind} that runs out of descriptors loses nothing`,
     { ignore: !prlimit },
     async () => {
+      using _copies = letCopiesRun();
       expectFaults(NO_DESCRIPTORS);
       await using temp = await TempDir.make();
       const flags = ["--buckets=files", "--log-level=error", "--max-body-memory=1G"];

@@ -13,6 +13,7 @@ import { findRelease } from "../support/releases/releases.ts";
 import { createRemoteBucket, openRemote, startZs3 } from "../support/copies/remote_targets.ts";
 import { until } from "../support/until.ts";
 import { clientOf, startSource } from "../support/copies/whole_server.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const flags = ["--distributed", "--discovery=off"];
 const main = await findRelease("0.5.0");
@@ -21,6 +22,7 @@ Deno.test(
   "the upgrade notes find and restore an object that 0.5.0 lost",
   { ignore: !main },
   async () => {
+    using _copies = letCopiesRun();
     await using site = await openSite();
     const dataDir = `${site.dir}/node`;
     await using old = await Program.start({ main, dataDir, flags, environment: site.environment });
@@ -50,6 +52,7 @@ Deno.test(
 );
 
 Deno.test("a running cluster replaces its token, which outdates images of its machines", async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   using restorer = new DisposableStack();
   const elapsed = restorer.adopt(systemTimers.elapsed, (real) => systemTimers.elapsed = real);
@@ -109,6 +112,7 @@ async function assertPaused(site, image: Program, reason: RegExp): Promise<void>
 }
 
 Deno.test("a peer resumes its copies and events after a power failure", async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   await runOriginal(site, "SIGKILL");
   await insist(await site.start("node", ...flags), "PUT", "later", bodyOf("later"));
@@ -116,6 +120,7 @@ Deno.test("a peer resumes its copies and events after a power failure", async ()
 });
 
 Deno.test("an image of a stopped peer sends nothing once its original has started", async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   await runOriginal(site, "SIGTERM");
   using root = openRemote(site.target, "copy");
@@ -129,6 +134,7 @@ Deno.test("an image of a stopped peer sends nothing once its original has starte
 });
 
 Deno.test("an outage of the whole-server target does not pause a restarted peer", async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   const original = await site.start("node", ...flags);
   {
@@ -142,6 +148,7 @@ Deno.test("an outage of the whole-server target does not pause a restarted peer"
 });
 
 Deno.test("the status of a peer that has lost its target names the way out of the pause", async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   await runOriginal(site, "SIGTERM");
   using root = openRemote(site.target, "copy");
@@ -160,6 +167,7 @@ Deno.test("the status of a peer that has lost its target names the way out of th
 });
 
 Deno.test("a replication job that keeps failing does not pause the webhooks of a peer", async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   const original = await site.start("node", ...flags);
   await site.configure(original);

@@ -28,6 +28,7 @@ import { hasPostgres, sql } from "../support/cluster/postgres.ts";
 import { type Program, runProgram } from "../support/programs/program.ts";
 import { until } from "../support/until.ts";
 import { clientOf } from "../support/copies/whole_server.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const ignore = !hasPostgres();
 const keysOf = (prefix: string) => Array.from({ length: 20 }, (_, index) => `${prefix}/${index}`);
@@ -85,6 +86,7 @@ const untilReported = (node: Program, kind: string) =>
 const outlastJobs = () => new Promise((resolve) => setTimeout(resolve, 12_000));
 
 Deno.test("an earlier dump deletes nothing until it is confirmed", { ignore }, async () => {
+  using _copies = letCopiesRun();
   await using cluster = await openCluster(2);
   let { nodes } = cluster;
   const restart = async (dump: string) => {
@@ -143,6 +145,7 @@ Deno.test("a dump that is restored under a running node is readable", { ignore }
 });
 
 Deno.test("a clone uses neither the live nodes nor their targets", { ignore }, async () => {
+  using _copies = letCopiesRun();
   await using cluster = await openCluster(2);
   const { nodes, postgres } = cluster;
   await putAll(nodes[0], keysOf("live"));
@@ -176,6 +179,7 @@ Deno.test("a clone uses neither the live nodes nor their targets", { ignore }, a
 });
 
 Deno.test("nodes resume their copies and events after a power failure", { ignore }, async () => {
+  using _copies = letCopiesRun();
   await using cluster = await openCluster(2);
   await Promise.all(cluster.nodes.map((node) => node.stop("SIGKILL")));
   const nodes = await Promise.all(["0", "1"].map((name) => cluster.start(name)));

@@ -20,6 +20,7 @@ import { type SeededRandom, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 import { expectFaults } from "../support/internal_errors.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const WRITERS = 4;
 const FAULTS = ["InternalError", "SlowDown", { kind: "errorAfterWrite" }] as const;
@@ -63,6 +64,7 @@ async function contentOf(remote: RemoteBucket) {
 }
 
 Deno.test("replication converges after kills of the source and outages of the target", async () => {
+  using _copies = letCopiesRun();
   expectFaults(/target-access .* 500 InternalError/);
   await withSeed(import.meta.url, async (random) => {
     await using temp = await TempDir.make();

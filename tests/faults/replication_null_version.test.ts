@@ -3,9 +3,9 @@
 /** Tests copies that lag behind the null version, which a write replaces under the same id. */
 
 import { assertEquals } from "@std/assert";
-import { KeyCopier } from "../../src/copies/replication/sync/key_copier.ts";
 import { versioningXml } from "../contract/programs/features.ts";
 import { openAgingCopies } from "../support/copies/aging_copies.ts";
+import { stallCopies } from "../support/copies/stall_copies.ts";
 
 Deno.test("copies drop a null version that was overwritten, and then moved or removed", async () => {
   await using world = await openAgingCopies();
@@ -18,7 +18,7 @@ Deno.test("copies drop a null version that was overwritten, and then moved or re
   const copiedMs = world.clock.now();
   world.clock.advance(2000);
   {
-    using _paused = pauseCopies();
+    using _stall = stallCopies();
     for (const key of keys) await must("PUT", `/photos/${key}`, `later ${key}`);
     await must("PUT", "/photos/new?renameObject", "", { "x-amz-rename-source": "photos/moved" });
     // One change is queued before the bucket has versions, and the other afterwards.
@@ -34,17 +34,3 @@ Deno.test("copies drop a null version that was overwritten, and then moved or re
     assertEquals(earlier, { moved: "copied", removed: "copied" });
   }
 });
-
-function pauseCopies(): Disposable {
-  const { sync } = KeyCopier.prototype;
-  const { promise, resolve } = Promise.withResolvers<void>();
-  KeyCopier.prototype.sync = function (dirty) {
-    return promise.then(() => sync.call(this, dirty));
-  };
-  return {
-    [Symbol.dispose]() {
-      KeyCopier.prototype.sync = sync;
-      resolve();
-    },
-  };
-}

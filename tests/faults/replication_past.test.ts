@@ -20,6 +20,7 @@ import { environmentNumber, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 import { ADMIN, clientOf } from "../support/copies/whole_server.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const BUCKETS = ["plain", "versioned"];
@@ -34,6 +35,7 @@ function isJournalEmpty(dataDir: string): boolean {
 
 Deno.test("both copies return earlier moments, although the server is killed", () =>
   withSeed(import.meta.url, async (random) => {
+    using _copies = letCopiesRun();
     await using temp = await TempDir.make();
     await using target = await (findTarget("MinIO") ?? startZs3)();
     await createRemoteBucket(target, "copy");

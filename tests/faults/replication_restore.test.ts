@@ -28,6 +28,7 @@ import { type SeededRandom, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until, untilFinished } from "../support/until.ts";
 import { RECOVERY_KEY } from "../support/copies/sealed_copies.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const WRITERS = 2;
 /** The requests of a round before the kill. Each one is multiplied by the number of targets. */
@@ -146,6 +147,7 @@ async function change(origin: string, round: number, random: SeededRandom): Prom
 }
 
 Deno.test("every copy restores the server after kills of the source", async ({ step }) => {
+  using _copies = letCopiesRun();
   await using temp = await TempDir.make();
   await using stack = new AsyncDisposableStack();
   const targets = await startTargets(stack, `${temp.path}/mirror`);

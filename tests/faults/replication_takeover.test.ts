@@ -12,6 +12,7 @@ import { openTestDatabase } from "../support/cluster/postgres.ts";
 import { Program } from "../support/programs/program.ts";
 import { openRemote, startZs3 } from "../support/copies/remote_targets.ts";
 import { until } from "../support/until.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 type Start = (flags: string[], stack: AsyncDisposableStack) => Promise<Program[]>;
 
@@ -37,6 +38,7 @@ async function put(program: Program, Key: string) {
 
 for (const [name, start] of Object.entries(CLUSTERS)) {
   Deno.test(`${name}: another node takes over the replication of a killed node`, async () => {
+    using _copies = letCopiesRun();
     await using stack = new AsyncDisposableStack();
     const target = stack.use(await startZs3({ buckets: ["copy"] }));
     const remote = stack.use(openRemote(target, "copy"));

@@ -20,6 +20,7 @@ import { type Program, runProgram } from "../support/programs/program.ts";
 import { clientOf, restoreAll } from "../support/copies/whole_server.ts";
 import { filesBelow, makeTree } from "../support/disks/tree.ts";
 import { until, untilFinished } from "../support/until.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const FILES = IS_EXHAUSTIVE ? 20_000 : 200;
 const PEER = ["--distributed", "--discovery=off"];
@@ -34,6 +35,7 @@ async function countRequests({ url, accessKey, secretKey }): Promise<number> {
 }
 
 Deno.test(`a server with ${FILES} files grows to five nodes under writes`, async () => {
+  using _copies = letCopiesRun();
   await using site = await openSite();
   const { dir, webhook, target } = site;
   await makeTree(`${dir}/tree`, { realFiles: FILES, largeFileBytes: [9_000_000], without: /^/ });

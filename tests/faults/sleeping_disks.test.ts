@@ -11,6 +11,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
 import { SPEED } from "../support/programs/hurried_server.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const strace = findTool("strace");
 const mergerfs = findTool("mergerfs");
@@ -45,6 +46,7 @@ Deno.test({
   name: "an idle server writes nothing and reads no file or directory of a bucket's disk",
   ignore: !strace || !isPrivileged,
   async fn() {
+    using _copies = letCopiesRun();
     await using temp = await TempDir.make();
     await using target = await startZs3({ buckets: ["copy", "whole"] });
     await using monitor = Deno.serve(

@@ -10,6 +10,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { canRunUnprivileged } from "../support/programs/unprivileged.ts";
 import { until } from "../support/until.ts";
+import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const ignore = Deno.uid() !== 0 || !canRunUnprivileged();
 const mergerfs = await mayMount() && findTool("mergerfs");
@@ -113,6 +114,7 @@ Deno.test("a folder that cannot be watched is searched, and the status says why"
 });
 
 Deno.test("a new pipe delays neither requests nor SIGTERM", { ignore }, async () => {
+  using _copies = letCopiesRun();
   await using temp = await TempDir.make();
   const photos = `${temp.path}/photos`;
   makeFolders(photos, 1);
@@ -127,6 +129,7 @@ Deno.test("a new pipe delays neither requests nor SIGTERM", { ignore }, async ()
 });
 
 Deno.test("the status dates a copy while a pipe blocks the watcher", { ignore }, async () => {
+  using _copies = letCopiesRun();
   await using temp = await TempDir.make();
   const photos = `${temp.path}/photos`;
   makeFolders(photos, 1);
@@ -149,6 +152,7 @@ Deno.test("the status dates a copy while a pipe blocks the watcher", { ignore },
 Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes", {
   ignore,
 }, async () => {
+  using _copies = letCopiesRun();
   await using temp = await TempDir.make();
   const photos = `${temp.path}/photos`;
   const copies = `${temp.path}/mirror/photos`;
@@ -171,6 +175,7 @@ Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes",
 Deno.test("a pool is searched, because it does not report the changes on its disks", {
   ignore: ignore || !mergerfs,
 }, async () => {
+  using _copies = letCopiesRun();
   await using temp = await TempDir.make();
   const disk = `${temp.path}/disk`;
   const photos = `${temp.path}/photos`;

@@ -1,3 +1,5 @@
+import { letCopiesRun } from "./copies/held_copies.ts";
+
 /** The timeout, which is generous even on a busy machine. */
 const SECONDS_MAX = 120;
 /** The timeout for a wait that cannot poll, such as the read of a stream. */
@@ -9,11 +11,13 @@ const PAUSE_MS_MAX = 200;
 /**
  * Polls a condition with backoff, and throws on timeout. `what` describes the condition,
  * and may be a function that is evaluated at the timeout. The default is the condition's source.
+ * Copies advance during the wait.
  */
 export async function until(
   condition: () => boolean | Promise<boolean>,
   what: string | (() => string) = String(condition),
 ): Promise<void> {
+  using _copies = letCopiesRun();
   const startMs = performance.now();
   const endMs = startMs + WAIT_MS_MAX;
   // Polls once more after the deadline, in case the machine was paused until then.

@@ -21,7 +21,7 @@ import { reasonOf } from "./sync/key_copier.ts";
 import { listProgress } from "./targets/progress.ts";
 import { acceptIncomplete } from "./mirror/incomplete_buckets.ts";
 import { limitQueues } from "./upkeep/queue_limits.ts";
-import { Replicators } from "./upkeep/replicators.ts";
+import { Replicators, type ReplicatorsOptions } from "./upkeep/replicators.ts";
 import {
   describeReplication,
   type ReplicationOverview,
@@ -79,7 +79,8 @@ const PREVIEW_MS_MAX = 15_000;
 export interface ReplicationOptions
   extends
     Omit<SitesOptions, "targets" | "serverTargets" | "onChange" | "holds">,
-    Pick<SheetContext, "usesDatabase"> {
+    Pick<SheetContext, "usesDatabase">,
+    Pick<ReplicatorsOptions, "mayCopy"> {
   /** The data directory, whose `.replaced` an erasure searches. */
   readonly dataDir?: string;
   readonly drill?: DrillSettings;

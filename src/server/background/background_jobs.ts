@@ -90,6 +90,8 @@ export async function openJobs(
       isAlone: !isCluster,
       usesDatabase: config.cluster?.index !== undefined,
       isUnattached,
+      // The tests define this global before the program is loaded. No setting can hold the copies.
+      mayCopy: (globalThis as { zs3MayCopy?: () => boolean }).zs3MayCopy,
     }),
   );
   const copies = { open: (bucket: string) => replication.checkCopies(bucket) };

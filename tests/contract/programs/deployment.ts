@@ -9,6 +9,7 @@ import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { ADMIN, type Connection, send, USER } from "./client.ts";
 import type { Engine, Features } from "./features.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 export interface Topology {
   readonly engine: Engine;
@@ -64,6 +65,7 @@ export async function startDeployment(
   programs: readonly Features[],
 ): Promise<Deployment> {
   await using stack = new AsyncDisposableStack();
+  stack.use(letCopiesRun()); // The copies must race with the requests.
   const temp = stack.use(await TempDir.make()).path;
   await Deno.mkdir(`${temp}/disk`);
   if (MAY_MOUNT) stack.use(await Mount.at(`${temp}/disk`, ["-t", "tmpfs", "zs3-test"]));

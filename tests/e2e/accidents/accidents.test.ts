@@ -15,6 +15,7 @@ import { SeededRandom } from "../../support/seed.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { type Conditions, coverPairs, describe, drawConditions, USUAL } from "./conditions.ts";
 import { runTrial } from "./trial.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 /** The trials of CI. Release 1.0.0-rc.2 fails all but the chores. */
 const KNOWN: Partial<Conditions>[] = [
@@ -66,17 +67,20 @@ async function runAll(trials: Iterable<Conditions>, photos: number, slowMs: numb
 }
 
 Deno.test("no known accident is followed in silence", { ignore }, async () => {
+  using _copies = letCopiesRun();
   const trials = KNOWN.map((known) => ({ ...USUAL, ...known }));
   await runAll(trials, IS_EXHAUSTIVE ? 200 : 40, IS_EXHAUSTIVE ? 8000 : 1500);
 });
 
 if (IS_EXHAUSTIVE) {
   Deno.test("no pair of conditions hides an accident", { ignore }, async () => {
+    using _copies = letCopiesRun();
     await runAll(coverPairs(), 40, 3000);
   });
 }
 
 Deno.test("no drawn accident is followed in silence", { ignore }, async () => {
+  using _copies = letCopiesRun();
   const trials = Iterator.from(seeds).map((seed) => drawConditions(new SeededRandom(seed)));
   await runAll(trials, 200, 8000);
 });

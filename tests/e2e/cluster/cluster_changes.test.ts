@@ -12,6 +12,7 @@ import { startZs3 } from "../../support/copies/remote_targets.ts";
 import { ADMIN, clientOf } from "../../support/copies/whole_server.ts";
 import { Program } from "../../support/programs/program.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const COMMAND = { "x-zs3-command": "1" };
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -37,6 +38,7 @@ for (const kind of database === undefined ? ["peers"] : ["peers", "PostgreSQL"])
     await nodes[0].must("PUT", "/shared?versioning", VERSIONING);
 
     await t.step("a mass change is refused and accepted once, by any node", async () => {
+      using _copies = letCopiesRun(); // The erasure must race with the copy of the deletions.
       for (const [index, node] of nodes.entries()) {
         const paths = Array.from({ length: 21 + index }, (_, at) => `/photos/trip/${at}`);
         for (const path of paths) await node.must("PUT", path, path);

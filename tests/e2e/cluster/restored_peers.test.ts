@@ -8,6 +8,7 @@ import { ObjectClient } from "../../support/clients/object_client.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const BODY = "x".repeat(10_000);
 
@@ -21,6 +22,7 @@ async function zs3(words: readonly string[], environment = {}): Promise<void> {
 }
 
 Deno.test("restored peers harm neither the running cluster nor its target", async (t) => {
+  using _copies = letCopiesRun();
   await using target = await Program.start({ flags: ["--buckets=copy"] });
   await using live = await NodeGroup.start(3, flagsOf);
   await using trial = Object.assign(new NodeGroup(), {

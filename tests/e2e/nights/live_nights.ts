@@ -17,6 +17,7 @@ import { startServer } from "../../../src/server/start_server.ts";
 import { simulateClock } from "../../support/simulated_clock.ts";
 import { until } from "../../support/until.ts";
 import { NIGHTS, RECOVERABLE_UNTIL, WORKLOADS } from "./workloads.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 export interface Plan {
   readonly paths: Record<"data" | "photos" | "backup" | "mirror" | "offSite", string>;
@@ -57,6 +58,7 @@ const clock = simulateClock();
 clock.wrongMs = -(NIGHTS + 1) * DAY_MS;
 const startMs = clock.now();
 const drills = countDrills();
+letCopiesRun(); // An ordinary installation copies while its jobs write.
 const offSite = await start(paths.offSite, "copy", () => {});
 const server = await start(paths.data, `jobs,photos:dir=${paths.photos}`, (line) => {
   report(`the server logged: ${line}`);

@@ -12,7 +12,12 @@ import type { Installation } from "./installations.ts";
 import type { Incident, Plan } from "./live_nights.ts";
 
 const SCRIPT = "e2e/nights/live_nights.ts";
-const IMPORTS = ["e2e/nights/workloads.ts", "support/simulated_clock.ts", "support/until.ts"];
+const IMPORTS = [
+  "e2e/nights/workloads.ts",
+  "support/simulated_clock.ts",
+  "support/until.ts",
+  "support/copies/held_copies.ts",
+];
 /** Without capabilities, root is an ordinary user who can still read the source tree. */
 const UNPRIVILEGED = ["--bounding-set=-all", "--inh-caps=-all"];
 const OTHER_USER = 1234;

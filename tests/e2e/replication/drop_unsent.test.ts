@@ -14,6 +14,7 @@ import { Program, runProgram } from "../../support/programs/program.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const KiB = 1024;
 const FULL = "XMinioAdminBucketQuotaExceeded";
@@ -21,6 +22,7 @@ const FULL = "XMinioAdminBucketQuotaExceeded";
 /** Starts a center, and a recorder whose default quota holds five files of the default size. */
 async function openRecorder({ size = "1M", options = "", dataDir = undefined } = {}) {
   const stack = new AsyncDisposableStack();
+  stack.use(letCopiesRun()); // A recorder makes room while it copies in the background.
   dataDir ??= stack.use(await TempDir.make()).path;
   const center = stack.use(await startZs3({ buckets: ["center"] }));
   const line = stack.use(new HomeLine(center.url));

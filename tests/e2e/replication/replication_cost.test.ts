@@ -14,6 +14,7 @@ import { createRemoteBucket } from "../../support/copies/remote_targets.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const FILES = 150;
 const OF_KEY = /^own|past\/|keys\//;
@@ -72,6 +73,7 @@ Deno.test("the requests for each file of a served folder", async ({ step }) => {
 });
 
 Deno.test("the cost of copying a served folder", async ({ step }) => {
+  using _copies = letCopiesRun(); // The copies must race with the two halves of a move.
   await using temp = await TempDir.make();
   await using target = await startProviderMock();
   await createRemoteBucket(target, "copy");

@@ -23,6 +23,7 @@ import { readAnswers } from "../../support/releases/same_answers.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { ADMIN, clientOf, restoreAll, startSource } from "../../support/copies/whole_server.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 
@@ -123,6 +124,7 @@ Deno.test("--before leaves out the delete markers that were added since then", a
 });
 
 Deno.test("only one server writes to a target", async ({ step }) => {
+  using _copies = letCopiesRun();
   await using world = await openWorld();
   const { target } = world;
   const first = await world.start("first", { buckets: ["docs"] });
@@ -194,6 +196,7 @@ Deno.test("only one server writes to a target", async ({ step }) => {
 
 for (const scope of ["docs", "--all"]) {
   Deno.test(`${scope}: the copies keep the metadata that is lost with the catalog`, async () => {
+    using _copies = letCopiesRun();
     await using world = await openWorld();
     // A target without tags receives the object again whenever they change.
     if (scope === "docs") world.target.quirks.add("noTagging");
@@ -278,6 +281,7 @@ for (const scope of ["docs", "--all"]) {
 }
 
 Deno.test("nothing is copied to a target that does not return the owner's token", async () => {
+  using _copies = letCopiesRun();
   await using world = await openWorld();
   world.target.faults.add(async (request, next) =>
     request.key === ".zs3/owner" && request.method === "GET"
@@ -375,6 +379,7 @@ Deno.test("damage under the reserved prefix fails a restore, and verify repairs 
 });
 
 Deno.test("a restart sends no request for an idle bucket", async () => {
+  using _copies = letCopiesRun();
   await using world = await openWorld();
   const buckets = Array.from({ length: 40 }, (_, number) => `bucket-${number}`);
   const source = await world.start("source", { buckets, flags: [world.declared] });

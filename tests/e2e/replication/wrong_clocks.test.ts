@@ -8,6 +8,7 @@ import { ADMIN, clientOf } from "../../support/copies/whole_server.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const ignore = Deno.build.os !== "linux" || findClockObstacle() !== undefined;
 const KEYS = {
@@ -87,6 +88,7 @@ Deno.test("one boot that is 400 days late loses no recording", { ignore }, async
 });
 
 Deno.test("a box copies and evicts although its target's clock differs", { ignore }, async () => {
+  using _copies = letCopiesRun(); // A write to the full bucket waits for the copy.
   await using dir = await TempDir.make();
   await using target = await Program.start({ flags: ["--buckets=copy"], environment: KEYS });
   const flags = ["--buckets=rec:size=1M:evict", replicateTo(target)];

@@ -1,7 +1,7 @@
 /** Tests that a restore says when a lost file had later content than its copy has. */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { holdCopies } from "../../support/copies/hold_copies.ts";
+import { stallCopies } from "../../support/copies/stall_copies.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
@@ -35,7 +35,7 @@ Deno.test("a file is edited, and removed before its copy has the edit", async (t
   await untilCopied(server);
 
   await t.step("while the changes are queued", async () => {
-    using _hold = holdCopies();
+    using _stall = stallCopies();
     for (const key of keys.slice(0, 2)) await server.must("PUT", `/docs/${key}`, "final");
     for (const key of keys.slice(0, 4)) await remove(key);
     await server.must("PUT", "/docs/rewritten", "draft");
@@ -59,7 +59,7 @@ Deno.test("a file is edited, and removed before its copy has the edit", async (t
     for (const key of again) await remove(key);
     await untilCopied(server);
     {
-      using _hold = holdCopies();
+      using _stall = stallCopies();
       for (const key of again) await restore(key);
       for (const key of again) await remove(key);
       assertMatch(await restore("unedited-queued"), /no problems/);

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { existsSync } from "node:fs";
-import { holdCopies } from "../../support/copies/hold_copies.ts";
+import { stallCopies } from "../../support/copies/stall_copies.ts";
 import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
@@ -90,10 +90,10 @@ Deno.test("an old file that changes before its folder's first copy is not taken 
   }
   const at = await takeAtFlag();
   {
-    using hold = holdCopies();
+    using stall = stallCopies();
     await using server = await startSource({ dataDir, buckets: [`photos:dir=${folder}`] });
     Deno.writeTextFileSync(`${folder}/old`, "garbage");
-    hold[Symbol.dispose]();
+    stall[Symbol.dispose]();
     await untilCopied(server);
   }
   for (const [name, from] of Object.entries(copies)) {

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { resumeChanges } from "../../../src/copies/replication/targets/saved_changes.ts";
-import { holdCopies } from "../../support/copies/hold_copies.ts";
+import { stallCopies } from "../../support/copies/stall_copies.ts";
 import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
@@ -46,9 +46,9 @@ Deno.test("a recovery ends with everything back", async (t) => {
   await put(KEYS, "good");
   let duringFirstCopy: string;
   {
-    using hold = holdCopies();
+    using stall = stallCopies();
     await server.replication(target, "add", "--all", `--to=${mirror}`);
-    await hold.reached;
+    await stall.untilReached();
     duringFirstCopy = await takeAtFlag();
   }
   await server.replication(target, "add", "--all", `--to=${offsite}`);
@@ -64,10 +64,10 @@ Deno.test("a recovery ends with everything back", async (t) => {
     await restore("photos/most", offered, "--yes");
     assertMatch((await find()).title, /^Many objects in photos/);
     await untilCopied(server);
-    using hold = holdCopies();
+    using stall = stallCopies();
     await restore("photos/few", good, "--yes");
     assertEquals((await find()).title, UNDONE);
-    await hold.reached;
+    await stall.untilReached();
     // A bucket that arrives in the copy shows that the server's state was saved after the verdict.
     await server.must("PUT", "/later");
     let output: string;

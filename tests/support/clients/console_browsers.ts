@@ -7,6 +7,7 @@ import { until } from "../until.ts";
 import { chromium, findFirefoxOptions, launchOptions } from "./browser.ts";
 import { DESKTOP, PHONE } from "./console_visit.ts";
 import { runTool } from "./tools.ts";
+import { letCopiesRun } from "../copies/held_copies.ts";
 
 export const BROWSERS = {
   Chromium: chromium && launchOptions(),
@@ -46,10 +47,13 @@ export async function visit(browser, program: Program, label: string) {
   await page.goto(url);
   const click = (selector) => page.locator(selector).click();
   const text = () => page.$eval("body", (it) => it.innerText);
-  const sees = (wanted) =>
+  const sees = async (wanted) => {
+    using _copies = letCopiesRun();
     // A page that is reloading has no body yet.
-    page.waitForFunction((it) => document.body?.innerText.includes(it), { polling: 20 }, wanted)
+    const isShown = (it) => document.body?.innerText.includes(it);
+    await page.waitForFunction(isShown, { polling: 20 }, wanted)
       .catch(async () => assertStringIncludes(await text(), wanted));
+  };
   return {
     page,
     url,

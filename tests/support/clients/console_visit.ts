@@ -3,6 +3,7 @@
 import puppeteer, { type Browser, type Page } from "puppeteer-core";
 import { launchOptions } from "./browser.ts";
 import { Program, type ProgramOptions } from "../programs/program.ts";
+import { letCopiesRun } from "../copies/held_copies.ts";
 
 export const PHONE = { width: 390, height: 780, isMobile: true, hasTouch: true };
 export const DESKTOP = { width: 1280, height: 800 };
@@ -153,6 +154,7 @@ export class ConsoleVisit implements AsyncDisposable {
   }
 
   async #until(text: string, isThere: boolean): Promise<void> {
+    using _copies = letCopiesRun();
     try {
       await this.page.waitForFunction(
         // A page that is reloading has no body yet.

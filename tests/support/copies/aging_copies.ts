@@ -11,6 +11,7 @@ import { simulateClock } from "../simulated_clock.ts";
 import { TempDir } from "../temp_dir.ts";
 import { until } from "../until.ts";
 import { ADMIN, startSource } from "./whole_server.ts";
+import { letCopiesRun } from "./held_copies.ts";
 
 export const MINUTE = 60_000;
 export const HOUR = 3_600_000;
@@ -18,6 +19,7 @@ export const DAY = 86_400_000;
 
 export async function openAgingCopies() {
   const stack = new AsyncDisposableStack();
+  stack.use(letCopiesRun()); // A held copy would seem to lag by all the time that a test skips.
   const clock = stack.use(simulateClock());
   const { path } = stack.use(await TempDir.make());
   const target = stack.use(await startProviderMock());

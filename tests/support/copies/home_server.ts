@@ -14,6 +14,7 @@ import { TempDir } from "../temp_dir.ts";
 import { until } from "../until.ts";
 import { remoteCredentials, startZs3 } from "./remote_targets.ts";
 import { ADMIN, clientOf, startSource } from "./whole_server.ts";
+import { letCopiesRun } from "./held_copies.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const META = { "x-amz-meta-by": "alice" };
@@ -29,6 +30,7 @@ export type Home = Awaited<ReturnType<typeof openHome>>;
 
 export async function openHome({ hasCopies = true } = {}) {
   await using stack = new AsyncDisposableStack();
+  stack.use(letCopiesRun()); // A held copy could not show that a lost server leaves it alone.
   const dir = `${stack.use(await TempDir.make()).path}/${AWKWARD}`;
   Deno.mkdirSync(`${dir}/photos`, { recursive: true });
   const target = stack.use(await startZs3({ buckets: ["copy"] }));

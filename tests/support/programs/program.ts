@@ -7,11 +7,15 @@ import { DENO_FLAGS } from "../../../scripts/build/compile.ts";
 import { makeCertificate, writeCertificate } from "../services/certificate.ts";
 import { ChildOutput, killChild, scriptOptions } from "./child.ts";
 import { indexFlags } from "../cluster/program_index.ts";
+import { holdChildCopies, letCopiesRunFor } from "../copies/held_copies.ts";
 import { TempDir } from "../temp_dir.ts";
 
 export const MAIN = new URL("../../../main.ts", import.meta.url).href;
 /** An executable or `.js` bundle to test instead of the sources. */
 const OTHER_PROGRAM = Deno.env.get("ZS3_TEST_PROGRAM") ?? "";
+const IS_EXECUTABLE = OTHER_PROGRAM !== "" && !OTHER_PROGRAM.endsWith(".js");
+/** An executable cannot preload the script that holds its copies. */
+export const MAY_HOLD_COPIES = !IS_EXECUTABLE;
 /** `ZS3_TEST_HTTP=node` makes every server use that listener, unless a test selects one itself. */
 export const HTTP_LISTENER = Deno.env.get("ZS3_TEST_HTTP") || "deno";
 const READY_LINE = /^zs3 ready (\S+)\n/m;
@@ -41,6 +45,7 @@ export async function runProgram(
   environment: Readonly<Record<string, string>> = {},
   launcher: readonly string[] = [],
 ): Promise<Outcome> {
+  using _copies = letCopiesRunFor(words);
   return outcomeOf(await command(words, environment, { launcher }).output());
 }
 
@@ -81,7 +86,9 @@ export class Program implements AsyncDisposable {
     // By default a server starts with one thread, which would leave the workers untested.
     const isSingle = options.main === undefined && !words.includes("--distributed");
     const environment = { ...(isSingle && { ZS3_THREADS: "2" }), ...options.environment };
-    const process = command(words, environment, options).spawn();
+    const held = holdChildCopies(`${temp.path}/may-copy`);
+    const process = command(words, environment, options, held).spawn();
+    void process.status.then(held[Symbol.dispose]);
     const isEarlierRelease = options.main !== MAIN && options.main?.endsWith("/main.ts") === true;
     const output = new ChildOutput(process, READY_LINE, { isEarlierRelease });
     try {
@@ -164,6 +171,7 @@ function command(
   words: readonly string[],
   environment: Readonly<Record<string, string>>,
   { main, launcher = [] }: Pick<ProgramOptions, "main" | "launcher"> = {},
+  held?: ReturnType<typeof holdChildCopies>,
 ): Deno.Command {
   if (main !== undefined) {
     return new Deno.Command(Deno.execPath(), scriptOptions(main, words, environment));
@@ -173,20 +181,23 @@ function command(
   const options = scriptOptions(MAIN, words, {
     ZS3_DISK_ALERT: "100",
     ...listener,
+    ...held?.environment,
     ...environment,
   });
-  const [path = "", ...args] = [...launcher, ...programCommand(), ...words];
+  // A launcher may change the user or the mounts, and so hide the files of the hold.
+  const denoFlags = held && launcher.length === 0 ? [held.denoFlag] : [];
+  const [path = "", ...args] = [...launcher, ...programCommand(denoFlags), ...words];
   return new Deno.Command(path, { ...options, args });
 }
 
 /** Returns the command line that starts the program under test with the shipped permissions. */
-export function programCommand(): string[] {
-  if (OTHER_PROGRAM !== "" && !OTHER_PROGRAM.endsWith(".js")) return [OTHER_PROGRAM];
+export function programCommand(denoFlags: readonly string[] = []): string[] {
+  if (IS_EXECUTABLE) return [OTHER_PROGRAM];
   // Without -A, Deno resolves each path, which Wine 8 cannot do beyond 260 characters.
   if (OTHER_PROGRAM === "" && Deno.env.has("WINEPREFIX")) {
     return [Deno.execPath(), "run", "--quiet", "-A", MAIN];
   }
   // From the sources, a server bundles its console in a subprocess.
   const script = OTHER_PROGRAM === "" ? ["--allow-run", MAIN] : ["--no-config", OTHER_PROGRAM];
-  return [Deno.execPath(), "run", "--quiet", ...DENO_FLAGS, ...script];
+  return [Deno.execPath(), "run", "--quiet", ...DENO_FLAGS, ...denoFlags, ...script];
 }

@@ -8,6 +8,7 @@ import { rekey } from "../../../src/cli/commands/upkeep_commands.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { lineLog } from "../../../src/server/log/log.ts";
 import { runRestoreCommand } from "../../../src/cli/commands/restore_command.ts";
+import { letCopiesRunFor } from "../copies/held_copies.ts";
 
 export async function runInProcess(
   words: readonly string[],
@@ -27,6 +28,7 @@ export async function runInProcess(
   };
   const run = commands[config.command];
   if (run === undefined) throw new Error(`${config.command} cannot run in process`);
+  using _copies = letCopiesRunFor(words);
   const code = await run();
   return { code, output: lines.join("\n") };
 }

@@ -26,6 +26,8 @@ export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
   readonly isAlone: boolean;
   readonly scan: FileScan;
   readonly counter: ChangeCounter;
+  /** Returns whether the queue and the comparison may advance now. Only tests hold them. */
+  readonly mayCopy?: (() => boolean) | undefined;
 }
 
 export class Replicator implements AsyncDisposable {
@@ -60,10 +62,17 @@ export class Replicator implements AsyncDisposable {
       scan: options.isAlone ? options.scan : undefined,
     });
     options.progress.outage = undefined;
-    background.every("replication queue", REPLICATION_POLL_MS, () => drain.run());
+    const unlessHeld = (work: () => Promise<void>) => async (): Promise<void> => {
+      if (options.mayCopy?.() !== false) await work();
+    };
+    background.every("replication queue", REPLICATION_POLL_MS, unlessHeld(() => drain.run()));
     background.every("replication retries", REPLICATION_POLL_MS, () => copier.retryFailures());
     background.every("replication uploads", REPLICATION_SAVE_MS, () => copier.discardIdleUploads());
-    background.every("replication catch-up", REPLICATION_POLL_MS, () => catchUp.compare());
+    background.every(
+      "replication catch-up",
+      REPLICATION_POLL_MS,
+      unlessHeld(() => catchUp.compare()),
+    );
     const { past } = options.progress;
     if (past !== undefined) {
       const upkeep = new PastUpkeep({ ...context, copier, past });
