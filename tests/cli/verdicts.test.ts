@@ -1,6 +1,6 @@
 /** Tests that nothing is reported as safe, finished or sound without its evidence. */
 
-import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertRejects, fail } from "@std/assert";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { examine } from "../../src/cli/commands/doctor_command.ts";
 import { loadConfig } from "../../src/server/config/load.ts";
@@ -10,6 +10,7 @@ import { NodeRemoval } from "../../src/cluster/postgres/node_removal.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { renewSecrets } from "../../src/server/renew_secrets.ts";
 import { openMemoryStore } from "../support/stores/memory_store.ts";
+import { startZs3 } from "../support/copies/remote_targets.ts";
 
 /** Runs `zs3 nodes` against a server that removes each of its answers from the list. */
 async function runNodes(action: string, answers: object[]) {
@@ -25,6 +26,17 @@ Deno.test("a node is safe to stop only if the server says so", async () => {
   for (const isSafe of [true, false, undefined]) {
     const { code, lines: [first] } = await runNodes("safe-to-stop", [{ isSafe }]);
     assertEquals([code, first.startsWith("it is safe")], isSafe ? [0, true] : [1, false]);
+  }
+});
+
+Deno.test("a single server is not judged, and the refusal asks for a cluster node", async () => {
+  await using server = await startZs3();
+  const environment = { ZS3_ACCESS_KEY: server.accessKey, ZS3_SECRET_KEY: server.secretKey };
+  for (const words of [["safe-to-stop", "node:9000"], ["remove", "node:9000"], ["confirm"]]) {
+    const flags = ["--host=127.0.0.1", `--port=${new URL(server.url).port}`];
+    const config = parseConfig(["nodes", ...words, ...flags], environment);
+    const run = () => runNodesCommand({ config, print: fail });
+    await assertRejects(run, Error, "Pass the --host and --port of a cluster node");
   }
 });
 
