@@ -17,5 +17,10 @@ export async function loadReleasedNode(main: string) {
       },
     });
   }
-  return (await load("cluster/peers/cluster_node")).ClusterNode;
+  const { ClusterNode } = await load("cluster/peers/cluster_node");
+  const { VERSION: version } = await load("base/version");
+  // A server adds its version to the node's report, and a node without one is refused.
+  const open = (options) =>
+    ClusterNode.open({ ...options, describe: () => ({ ...options.describe?.(), version }) });
+  return { open };
 }

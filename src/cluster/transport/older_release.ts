@@ -5,10 +5,14 @@ import { lessThan, parse, tryParse } from "@std/semver";
 /** The oldest release that a node may run next to this one. */
 export const PREVIOUS_RELEASE = "1.0.0-rc.3";
 
-/** Returns whether a reported version precedes `PREVIOUS_RELEASE`. An unknown one does not. */
-export function isOlderRelease(version: unknown): boolean {
+/** Returns why a node that reports this version may not run next to this one, or undefined. */
+export function findReleaseRefusal(node: string, version: unknown): string | undefined {
   const parsed = typeof version === "string" ? tryParse(version) : undefined;
-  return parsed !== undefined && lessThan(parsed, parse(PREVIOUS_RELEASE));
+  if (parsed === undefined) {
+    return `${node} reports no valid version, and may run a release before ${PREVIOUS_RELEASE}. ` +
+      "Stop that node, or install this release on it";
+  }
+  return lessThan(parsed, parse(PREVIOUS_RELEASE)) ? describeOlderNode(node) : undefined;
 }
 
 /** Describes a running node that is older than the previous release, and what to do about it. */

@@ -493,7 +493,14 @@ for (const id of ["its", "a new"]) {
   });
 }
 
-for (const [version, mayJoin] of [["1.0.0-rc.2+dev", false], ["1.0.0-rc.3", true]]) {
+const REFUSALS = new Map([
+  ["1.0.0-rc.2+dev", "runs a release before"],
+  ["nightly", "reports no valid version"],
+  ["1.0.0-rc.3", undefined],
+]);
+
+for (const [version, refusal] of REFUSALS) {
+  const mayJoin = refusal === undefined;
   Deno.test(`a node whose view lacks its version ${version} is asked for it`, async () => {
     await using bench = await NodeBench.open(3);
     await bench.drive(bench.node(2)[Symbol.asyncDispose]());
@@ -506,7 +513,8 @@ for (const [version, mayJoin] of [["1.0.0-rc.2+dev", false], ["1.0.0-rc.3", true
     await bench.start(2, { onRefused: (_, { message }) => refusals.push(message) });
     await bench.sleep(10_000);
     assertEquals(bench.node(2).isReady, mayJoin);
-    assertEquals(refusals.some((text) => text.includes("9002 runs a release before")), !mayJoin);
+    const isExpected = (text) => text.includes(`9002 ${refusal ?? ""}`);
+    assertEquals(refusals.some(isExpected), !mayJoin);
   });
 
   Deno.test(`a new node of ${version} is asked for its version before it is admitted`, async () => {

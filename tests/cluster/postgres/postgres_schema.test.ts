@@ -2,7 +2,7 @@
  * Tests that servers of adjacent versions coexist during a migration, and that others are refused.
  */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { parsePostgresUrl } from "../../../src/cluster/postgres/index/address.ts";
 import { Database } from "../../../src/cluster/postgres/index/database.ts";
@@ -10,12 +10,13 @@ import {
   MIGRATIONS,
   type Migrations,
   prepareSchema,
+  SCHEMA_SUFFIX,
 } from "../../../src/cluster/postgres/index/schema.ts";
 import { bindQuery, statement } from "../../../src/cluster/postgres/index/statement.ts";
 import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../../src/store/object_store.ts";
 import { NULL_VERSION } from "../../../src/store/version_id.ts";
-import { openTestDatabase } from "../../support/cluster/postgres.ts";
+import { openTestDatabase, sql } from "../../support/cluster/postgres.ts";
 import { FILLED_TABLES, openPostgresStores } from "../../support/cluster/postgres_store.ts";
 import { runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -30,6 +31,7 @@ import {
   readText,
   targetOf,
 } from "../../contract/object_store/support.ts";
+import { until } from "../../support/until.ts";
 
 const TABLES = [...FILLED_TABLES, "identity"];
 
@@ -72,6 +74,22 @@ if (url !== undefined) {
     }
     await useAll(second, first);
     await prepareSchema(database, MIGRATIONS);
+  });
+
+  Deno.test("no server starts next to a running one without a valid version", async () => {
+    await using database = openDatabase();
+    await emptyServer(database);
+    await prepareSchema(database);
+    const now = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+    const version = `nightly${SCHEMA_SUFFIX}`;
+    await sql(url, `INSERT INTO nodes VALUES ('id', 'a:1', '', '${version}', 1, 1, ${now}, false)`);
+    let outcome;
+    prepareSchema(database).then(() => outcome = "started", (error) => outcome = error.message);
+    await until(async () => {
+      await sql(url, `UPDATE nodes SET seen = ${now}`);
+      return outcome !== undefined;
+    }, "the end of the start");
+    assertMatch(outcome, /^a:1 reports no valid version.* Nothing was changed$/);
   });
 
   Deno.test("non-adjacent versions never write to the same tables", async () => {

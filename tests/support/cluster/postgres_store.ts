@@ -12,6 +12,7 @@ import { findIdentity, prepareSchema } from "../../../src/cluster/postgres/index
 import type { Store } from "../../../src/store/store.ts";
 import { MemoryBlocks } from "../../sim/disk/memory_blocks.ts";
 import { MemoryNetwork } from "./memory_network.ts";
+import { VERSION } from "../../../src/base/version.ts";
 
 /** The tables that a server writes to. */
 export const FILLED_TABLES = [
@@ -93,7 +94,7 @@ function openNode(database: Database, network: MemoryNetwork, index: number): Da
     describe: () => ({
       address: self.address,
       zone: "",
-      version: "",
+      version: VERSION,
       totalBytes: 10,
       freeBytes: 9,
     }),

@@ -10,7 +10,7 @@ import { FIND_IDENTITY } from "./connector.ts";
 import { checkAfterMigration, checkBeforeMigration, type Tables } from "./database_check.ts";
 import { bindQuery, type Query, type Row, statement } from "./statement.ts";
 import { sleep, systemTimers } from "../../../base/async/timers.ts";
-import { describeOlderNode, isOlderRelease } from "../../transport/older_release.ts";
+import { describeOlderNode, findReleaseRefusal } from "../../transport/older_release.ts";
 
 /** The statements of each migration, in order. */
 export type Migrations = readonly (readonly string[])[];
@@ -166,13 +166,16 @@ function findOldestUsable(migrations: Migrations): number {
 }
 
 /**
- * Throws if a running server is older than the previous release, or has a schema version below
+ * Throws if a running server may be older than the previous release, or has a schema version below
  * `oldest`. A recent heartbeat may be the last one of a server that was stopped for this upgrade,
  * so only a further one counts.
  */
 async function refuseIfOldServersRun(database: Database, oldest: number): Promise<void> {
-  const isOld = ({ release, schema }: Row) => isOlderRelease(release) || Number(schema) < oldest;
-  const list = async () => (await database.read(LIST_RECENT)).filter(isOld);
+  const findRefusal = ({ address, release, schema }: Row) =>
+    Number(schema) < oldest
+      ? describeOlderNode(String(address))
+      : findReleaseRefusal(String(address), release);
+  const list = async () => (await database.read(LIST_RECENT)).filter(findRefusal);
   let rows = await list();
   const firstSeen = new Map(rows.map(({ id, seen }) => [id, seen]));
   while (rows.length > 0) {
@@ -180,7 +183,7 @@ async function refuseIfOldServersRun(database: Database, oldest: number): Promis
     rows = await list();
     const running = rows.find(({ id, seen }) => firstSeen.get(id) !== seen);
     if (running === undefined) continue;
-    throw new Error(`${describeOlderNode(String(running["address"]))}. Nothing was changed`);
+    throw new Error(`${findRefusal(running)}. Nothing was changed`);
   }
 }
 
