@@ -6,6 +6,8 @@ import { existsSync } from "node:fs";
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { deleteBytes } from "../../src/copies/replication/format/reserved_objects.ts";
+import { MirrorPast } from "../../src/copies/replication/mirror/mirror_past.ts";
+import { Drills } from "../../src/copies/replication/verify/drills.ts";
 import { FolderWatches } from "../../src/standalone/objects/folder_watches.ts";
 import { DAY, HOUR, openAgingCopies } from "../support/copies/aging_copies.ts";
 import { mayMount, Mount } from "../support/disks/mount.ts";
@@ -633,17 +635,50 @@ for (const isRemoved of [false, true]) {
       for (const text of "abcd") await write(text).then(settle);
       await world.stop();
       await Deno.writeFile(`${world.mirror}/.filler`, new Uint8Array(96 << 20)).catch(() => {});
-      // A drill may report content as lost while it expires on a full disk, until the next verify.
-      await world.start("--drill-interval=off");
+      await world.start();
       await write("last");
       await world.until(({ problems }) => /cannot be written/.test(problems), "an alert");
       world.clock.advance(2 * HOUR);
       if (isRemoved) await world.run("remove", "--all");
+      // A copy without a past has no earlier states for a drill to read.
+      const drill = isRemoved ? { problems: [] } : await drillDuringExpiry(world);
       await world.run("add", "--all", to, isRemoved ? "--keep=off" : "--keep=1h");
+      await world.until(() => drill.problems, "a drill during the expiry");
+      assertNotMatch(drill.problems.join(), /failed a restore drill/);
       await settle();
       await world.run("verify", "--all", "--read", "--delete-extra");
     },
   );
+}
+
+/**
+ * Runs a drill after the mirror has deleted its next expired state, and before the key's record
+ * says so. Returns an object that then receives the server's problems.
+ */
+async function drillDuringExpiry(world): Promise<{ problems?: string[] }> {
+  const { update } = Drills.prototype;
+  const { discard } = MirrorPast.prototype;
+  const restore = () => {
+    Drills.prototype.update = update;
+    MirrorPast.prototype.discard = discard;
+  };
+  world.stack.defer(restore);
+  let runDue;
+  Drills.prototype.update = function (active) {
+    runDue = () => update.call(this, active);
+    return runDue();
+  };
+  await until(() => runDue !== undefined, "the schedule of the drills");
+  const result = {};
+  MirrorPast.prototype.discard = async function (saved) {
+    restore();
+    await discard.call(this, saved);
+    await runDue(); // An earlier drill may still be running.
+    world.clock.advance(8 * DAY);
+    await runDue();
+    result.problems = (await world.server.status()).problems;
+  };
+  return result;
 }
 
 Deno.test("an expired key is no loss while the newest manifest still lists it", async () => {

@@ -71,6 +71,7 @@ async function findHorizonMs(uncounted: { text: string }[], outage?: string): Pr
     store: { findBucket() {}, index: { listEvents } },
     destination: { usePast: (use) => use(storage), makeRoom: storage.listNames },
     holds: { clock: { nowMs: 100 }, horizonOf: () => ({ expiredMs: 50 }) },
+    save: () => Promise.resolve(),
     counter: { settle() {} },
     copier: { keepingOf() {}, loadCoverage() {}, pauseIfDown() {}, manifest: { save() {} } },
     timers: systemTimers,

@@ -42,6 +42,8 @@ export interface PastUpkeepOptions extends TargetContext {
   readonly copier: KeyCopier;
   readonly counter: ChangeCounter;
   readonly past: PastProgress;
+  /** Makes the progress durable. */
+  readonly save: () => Promise<void>;
 }
 
 /** Returns whether the bucket's record must be written, the copy counted, or states dropped. */
@@ -220,8 +222,7 @@ export class PastUpkeep {
     const { progress, past, copier } = this.#options;
     const followsComparison = past.revision === undefined ||
       (past.expiredMs ?? 0) < progress.comparedMs;
-    const { expiredMs: horizonMs } = expiry.horizon();
-    if (horizonMs > (past.sinceMs ?? 0)) past.horizonMs = Math.max(horizonMs, past.horizonMs ?? 0);
+    await this.#advanceHorizon(expiry);
     // A manifest that precedes the bucket's record is known to list the whole past.
     if (past.manifest === undefined) await this.#saveManifest(storage).catch(() => {});
     // The target may have lost the record.
@@ -247,6 +248,16 @@ export class PastUpkeep {
     if (progress.manifestMs && (past.removedBytes ?? 0) < removedBytes) progress.manifestMs = 0;
   }
 
+  /** Stores the horizon on the server, where a verification finds it even if the target is full. */
+  async #advanceHorizon({ horizon }: Expiry): Promise<void> {
+    const { past, save } = this.#options;
+    const { expiredMs } = horizon();
+    if (expiredMs <= Math.max(past.sinceMs ?? 0, past.horizonMs ?? 0)) return;
+    past.horizonMs = expiredMs;
+    // A server whose own disk is full must still free the target.
+    await save().catch(() => {});
+  }
+
   async #count(storage: PastStorage): Promise<void> {
     const { progress, past } = this.#options;
     const countedBytes = past.bytes + progress.copiedBytes;
@@ -254,12 +265,15 @@ export class PastUpkeep {
   }
 
   /**
-   * Deletes expired content before the new horizon is stored, so a reader may report it as lost.
-   * Returns whether it ran. It reads all records, so it runs at most once per hour of the horizon.
+   * Deletes expired content before the copy has the new horizon, so a restore may report it as
+   * lost. Returns whether it ran. It reads all records, so it runs at most once per hour of the
+   * horizon.
    */
-  async #makeRoom({ horizon }: Expiry): Promise<boolean> {
+  async #makeRoom(expiry: Expiry): Promise<boolean> {
+    const { horizon } = expiry;
     const { destination } = this.#options;
     if (!destination.makeRoom || horizon().expiredMs <= this.#roomMs + HOUR_MS) return false;
+    await this.#advanceHorizon(expiry);
     await destination.makeRoom(horizon());
     this.#roomMs = horizon().expiredMs;
     return true;

@@ -75,7 +75,7 @@ export class Replicator implements AsyncDisposable {
     );
     const { past } = options.progress;
     if (past !== undefined) {
-      const upkeep = new PastUpkeep({ ...context, copier, past });
+      const upkeep = new PastUpkeep({ ...context, copier, past, save: this.save });
       background.every("replication past", REPLICATION_POLL_MS, () => upkeep.run());
     }
     if (options.isAlone) {

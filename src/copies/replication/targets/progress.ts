@@ -166,6 +166,16 @@ export async function loadProgress(
   return resume(target, record?.value, record?.isStamped ?? true);
 }
 
+/** Returns the stored `PastProgress.horizonMs`, even if the target's settings have changed. */
+export async function loadHorizonMs(
+  store: Pick<ObjectStore, "open" | "head">,
+  bucket: string,
+  targetId: string,
+): Promise<number> {
+  const record = await findRebuildable<Progress>(store, keyOf(bucket, targetId));
+  return record?.value?.past?.horizonMs ?? 0;
+}
+
 /** Adapts a stored progress to the present settings of its target. */
 function resume(
   { url, addedMs, changedMs, serverTargetId, keepMs }: ReplicationTarget,

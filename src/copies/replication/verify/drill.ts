@@ -8,7 +8,7 @@ import { preventsRestore } from "../../../jobs/finding.ts";
 import type { BucketTarget } from "../targets/destination.ts";
 import { listLocalKeys, type LocalKey, sizeOf } from "../format/local_keys.ts";
 import { resendLost } from "../sync/lost_copies.ts";
-import { OVER_BUDGET, verifyPastSample } from "./verify_past.ts";
+import { loadKnownPast, OVER_BUDGET, verifyPastSample } from "./verify_past.ts";
 import { isProgressComplete, isSent, loadProgress } from "../targets/progress.ts";
 import type { UnrestorableCopy } from "../targets/proof.ts";
 import type { Sites } from "../sites.ts";
@@ -92,8 +92,8 @@ export async function runDrill(
     }
   }
   for (const place of places) {
-    const { bucket, target } = place;
-    const { past } = await loadProgress(store, bucket, target);
+    const { bucket } = place;
+    const past = await loadKnownPast(store, place);
     const earlier = options.suspects.filter((it) => it.bucket === bucket);
     if (!past?.keepMs) continue;
     if (past.dueMs === undefined && past.objects + earlier.length === 0) continue;

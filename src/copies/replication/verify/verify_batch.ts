@@ -17,7 +17,7 @@ import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/des
 import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions, sizeOf } from "../format/local_keys.ts";
 import { CHANGING, isLost, NOT_COPIED_YET, readQueue, resendLost } from "../sync/lost_copies.ts";
-import { type PastPage, verifyPastPage } from "./verify_past.ts";
+import { loadKnownPast, type PastPage, verifyPastPage } from "./verify_past.ts";
 import { verifyManifest } from "./verify_manifest.ts";
 import type { TargetStore } from "../targets/target_store.ts";
 import { withMissingKeys } from "./missing_master_keys.ts";
@@ -140,7 +140,7 @@ export async function verifyBatch(
   const past = depth === "bytes" && step.next === undefined && open.target.keepMs
     ? await open.destination.usePast?.(async (storage) =>
       verifyPastPage(storage, pastAfter, {
-        known: (await loadProgress(open.store, open.bucket, open.target)).past,
+        known: await loadKnownPast(open.store, open),
         bytesMax: batchBytesOf(open.target),
         acceptsLosses: acceptsLosses || deletesExtra,
       })

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../../../base/errors.ts";
 import { ImportStopped } from "../../../jobs/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import { INSPECT_CONCURRENCY } from "../targets/destination.ts";
+import { type BucketTarget, INSPECT_CONCURRENCY } from "../targets/destination.ts";
 import { inspectEach, type KeyFinding, VERIFY_BATCH_BYTES_MAX } from "../sync/walk.ts";
 import { BUCKET_PAST, reachOf } from "../past/bucket_past.ts";
 import { type KeyState, pastNameOf, PASTS, retain } from "../past/key_past.ts";
@@ -21,7 +21,8 @@ import {
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
 import { readBack } from "../../restore/read_back.ts";
 import { preventsRestore, VERIFIED } from "../../../jobs/finding.ts";
-import type { PastProgress } from "../targets/progress.ts";
+import { loadHorizonMs, loadProgress, type PastProgress } from "../targets/progress.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
 import { decodeDocument, encodeDocument } from "../format/reserved_objects.ts";
 import { findLosses, PAST_MANIFEST } from "../past/past_manifest.ts";
 import { inBatches } from "../../../base/async/concurrency.ts";
@@ -35,7 +36,10 @@ export const OVER_BUDGET = "exceeds the budget";
 const REMEDY = "zs3 replication verify with --accept-losses ends this report, and deletes nothing";
 
 /** The server's own knowledge of the past, which reveals the loss of all of it. */
-type KnownPast = Pick<PastProgress, "sinceMs" | "manifest">;
+interface KnownPast extends Pick<PastProgress, "sinceMs" | "manifest"> {
+  /** Reads the server's present horizon. A full target loses expired content before it has that. */
+  readonly loadHorizonMs?: () => Promise<number>;
+}
 
 /** One finding for each earlier state. A damaged record has its name in place of a key. */
 export interface PastPage {
@@ -48,6 +52,7 @@ export interface PastPage {
 
 interface PastReading {
   readonly storage: PastStorage;
+  readonly known: KnownPast;
   /** Whether the bucket is gone, so that nothing else verifies the versions of its keys. */
   readonly isDeleted?: boolean;
   readonly admit: PastSample["admit"];
@@ -62,6 +67,15 @@ export interface PastSample {
   readonly keysMax: number;
   /** Charges an object's size to the budget, or returns false if it does not fit. */
   readonly admit: (bytes: number) => boolean;
+}
+
+/** Returns the stored progress of a target's past, or undefined if the target keeps none. */
+export async function loadKnownPast(
+  store: ObjectStore,
+  { bucket, target }: BucketTarget,
+): Promise<(PastProgress & KnownPast) | undefined> {
+  const { past } = await loadProgress(store, bucket, target);
+  return past && { ...past, loadHorizonMs: () => loadHorizonMs(store, bucket, target.id) };
 }
 
 /** Reads a bounded number of records and bytes. Throws if the target is down. */
@@ -82,7 +96,7 @@ export async function verifyPastPage(
     bytes += size;
     return true;
   };
-  const verify = (name: string) => verifyKey({ storage, isDeleted, admit }, name);
+  const verify = (name: string) => verifyKey({ storage, known, isDeleted, admit }, name);
   for await (const names of inBatches(storage.listNamesAfter(after), INSPECT_CONCURRENCY)) {
     findings.push(...await inspectEach(names, "bytes", verify));
     records += names.length;
@@ -138,7 +152,9 @@ async function listLosses(
     const reason = `the copy has lost records of this folder's past: ${REMEDY}`;
     losses.set(`folder ${key}`, { key: key || "/", kind: "different", reason });
   }
-  for (const [key, , serial] of found?.records ?? []) {
+  const expiredMs = await known.loadHorizonMs?.() ?? 0;
+  for (const [key, changedMs, serial] of found?.records ?? []) {
+    if (expiredMs > 0 && changedMs <= expiredMs) continue;
     const reason = `the copy has lost the record of this key's past: ${REMEDY}`;
     losses.set(`${serial} ${key}`, { key, kind: "different", reason });
   }
@@ -152,7 +168,7 @@ export async function verifyPastSample(
 ): Promise<KeyFinding[]> {
   const findings: KeyFinding[] = [];
   for await (const name of drawNames(storage, sample)) {
-    findings.push(...await verifyKey({ storage, admit: sample.admit }, name));
+    findings.push(...await verifyKey({ ...sample, storage }, name));
   }
   return findings.concat(await verifyWhole(storage, sample.known));
 }
@@ -202,7 +218,7 @@ async function verifyKey(reading: PastReading, name: string): Promise<KeyFinding
       if (error instanceof ImportStopped) throw error.cause;
       if (error instanceof RemoteError && error.isRetryable) throw error;
       // The expiry and the copying of changes run concurrently.
-      if (!retain(states, await findHorizon(storage)).includes(state)) continue;
+      if (!retain(states, await findHorizon(reading)).includes(state)) continue;
       if (!isDeepStrictEqual(past, await findPast(storage, name))) {
         const reason = "its past changed while it was read";
         return [...findings, { key, kind: "unverified", reason }];
@@ -227,8 +243,9 @@ async function findContent(
   return isShared ? undefined : describeSaved(storage, saved);
 }
 
-async function findHorizon(storage: PastStorage): Promise<Horizon> {
+async function findHorizon({ storage, known }: PastReading): Promise<Horizon> {
   const record = await findIntactBucketPast(storage);
   if (record === undefined) return AGELESS;
-  return { expiredMs: reachOf(record, Date.now()), dailyMs: Date.now() - HOURLY_MS };
+  const expiredMs = Math.max(reachOf(record, Date.now()), await known.loadHorizonMs?.() ?? 0);
+  return { expiredMs, dailyMs: Date.now() - HOURLY_MS };
 }
