@@ -3,7 +3,7 @@
 import type { OperatorView } from "../api/admin/operator_endpoints.ts";
 import { findSpace } from "../base/disk/disk_usage.ts";
 import { resolveAbsolute } from "../base/disk/system_paths.ts";
-import { readStatus, type RunningParts } from "./server_status.ts";
+import { readStatus, readSummary, type RunningParts } from "./server_status.ts";
 import { createCacheView } from "./caches.ts";
 import { exposeValues } from "./metrics/descriptions.ts";
 import { exposeConnections } from "./metrics/server_metrics.ts";
@@ -29,6 +29,7 @@ export function createOperatorView(
     areMetricsPublic: config.metrics === "public",
     metricsToken: config.metricsToken,
     status: () => readStatus(opened, running()),
+    summarize: () => readSummary(opened, running()),
     startScrub: jobs.integrity.startScrub,
     retireKey: keys.retire,
     resolveDamage: jobs.integrity.resolveDamage,

@@ -201,8 +201,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
     ];
   }
 
-  listBuckets(): Promise<readonly api.BucketInfo[]> {
-    return this.#buckets.list();
+  listBuckets(options?: { readonly skipsStorage: boolean }): Promise<readonly api.BucketInfo[]> {
+    return this.#buckets.list(options?.skipsStorage);
   }
 
   knownBucketCount(): number {

@@ -561,8 +561,11 @@ export interface IndexQueries {
    */
   findOutage(of: "reads" | "writes" | "buckets"): Promise<string | undefined>;
 
-  /** Lists all buckets, sorted by name. */
-  listBuckets(): Promise<readonly BucketInfo[]>;
+  /**
+   * Lists all buckets, sorted by name. With `skipsStorage`, the same buckets are listed, but their
+   * storage need not be checked, so `isMissing` may be absent.
+   */
+  listBuckets(options?: { readonly skipsStorage: boolean }): Promise<readonly BucketInfo[]>;
   findBucket(bucket: string): Promise<BucketInfo | undefined>;
   /** Counts the buckets in local state, with the same staleness as `knownPolicy`. */
   knownBucketCount(): number;

@@ -56,8 +56,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return this.index.findOutage(of);
   }
 
-  listBuckets(): Promise<readonly api.BucketInfo[]> {
-    return this.index.listBuckets();
+  listBuckets(options?: { readonly skipsStorage: boolean }): Promise<readonly api.BucketInfo[]> {
+    return this.index.listBuckets(options);
   }
 
   findBucket(bucket: string): Promise<api.BucketInfo | undefined> {

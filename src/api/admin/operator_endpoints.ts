@@ -20,7 +20,7 @@ import type { CacheView } from "./caches/cache_types.ts";
 import type { Listener } from "./public_address.ts";
 import type { CacheStatsReport } from "./cache_stats.ts";
 import type { RecentLog } from "./recent_log.ts";
-import type { HistoryPoint, Status } from "./status.ts";
+import type { HistoryPoint, Status, StatusSummary } from "./status.ts";
 
 export interface OperatorView {
   readonly areMetricsPublic: boolean;
@@ -29,6 +29,7 @@ export interface OperatorView {
   /** Omits the series of the access keys unless `namesAccessKeys` is set. */
   exposeMetrics(metrics: Exposition, namesAccessKeys?: boolean): Promise<void>;
   status(): Promise<Status>;
+  summarize(): Promise<StatusSummary>;
   findRecent(): Promise<RecentLog>;
   /** Returns the request rates of the last hour, oldest first. */
   findHistory(): Promise<readonly HistoryPoint[]>;

@@ -79,6 +79,12 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly dht?: JsonObject;
 }
 
+/** The totals and the nodes, which a single server knows without searching for problems. */
+export type StatusSummary = Pick<
+  Status,
+  keyof BucketTotal | "version" | "buckets" | "countedAgeSeconds" | "indexing" | "isReady" | "nodes"
+>;
+
 export interface BucketDisk {
   readonly bucket: string;
   readonly freeBytes: number;

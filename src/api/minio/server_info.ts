@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { formatDuration } from "../../base/quantities.ts";
-import type { Status } from "../admin/status.ts";
+import type { StatusSummary } from "../admin/status.ts";
 import type { AdminCall } from "./call.ts";
 import { listWebhookArns } from "../../jobs/events/webhook_arns.ts";
 
@@ -10,7 +10,7 @@ const STALE_MS = 10_000; // the age from which the totals are marked as stale
 
 export async function getServerInfo({ operator, request, services }: AdminCall): Promise<unknown> {
   if (operator === undefined) throw new S3Error("NotImplemented");
-  const status = await operator.status();
+  const status = await operator.summarize();
   const { version, isReady = true, objects, olderVersions = 0, bytes = 0, olderBytes = 0 } = status;
   const error = findUsageError(status);
   const total = (name: string, value: number) => ({
@@ -42,7 +42,7 @@ export async function getServerInfo({ operator, request, services }: AdminCall):
 }
 
 /** Returns why the totals cannot be trusted, or undefined if they are current. */
-function findUsageError({ objects, indexing, countedAgeSeconds }: Status): string | undefined {
+function findUsageError({ objects, indexing, countedAgeSeconds }: StatusSummary): string | undefined {
   if (objects === undefined) return "usage and objects are unknown, not 0";
   if (indexing !== undefined) return "usage and objects are still being counted";
   const ageMs = (countedAgeSeconds ?? 0) * 1000;

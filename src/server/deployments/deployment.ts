@@ -1,7 +1,7 @@
 /** The interface that the three deployments implement. */
 
 import type { ClusterView } from "../../api/admin/node_endpoints.ts";
-import type { Status } from "../../api/admin/status.ts";
+import type { Status, StatusSummary } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import type { LoopTracker } from "../../base/async/run_record.ts";
 import type { Log } from "../../base/log.ts";
@@ -83,6 +83,8 @@ export interface Deployment extends AsyncDisposable {
   endStreams(): void;
   /** A routine call comes from the server itself, and must leave idle disks alone. */
   status(isRoutine?: boolean): Promise<DeploymentStatus>;
+  /** Returns the totals of `status` alone. Absent in a cluster, which must ask its nodes anyway. */
+  summarize?(): Promise<Omit<StatusSummary, "version">>;
   exposeMetrics(metrics: Exposition): Promise<void> | void;
 }
 

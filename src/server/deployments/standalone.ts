@@ -1,6 +1,6 @@
 /** The deployment of a single server: metadata in SQLite, and objects as plain files. */
 
-import type { BucketDisk } from "../../api/admin/status.ts";
+import type { BucketDisk, StatusSummary } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { Background } from "../../base/async/background.ts";
 import { systemTimers } from "../../base/async/timers.ts";
@@ -134,6 +134,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     start: () => Promise.resolve(),
     endStreams: () => listeners.endAll(),
     status: (isRoutine) => readStatus(store, config, dataPath, isRoutine),
+    summarize: () => summarize(store),
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
       const { entries, bytes } = index.journalLoad;
@@ -154,7 +155,7 @@ async function readStatus(
   isRoutine = false,
 ): Promise<DeploymentStatus> {
   const { index } = store;
-  const survey = await index.survey();
+  const summary = await summarize(store);
   const outages = new Map<string, Problem>();
   for (const subject of ["reads", "writes", "buckets"] as const) {
     const message = await store.findOutage(subject);
@@ -176,16 +177,23 @@ async function readStatus(
       findSpaceProblem(describeMount(name), own, diskAlertPercent)
     ),
   ];
-  const { progress: indexing } = index.indexer;
   const bucketDisks = toBucketDisks(mounts);
   const withoutSums = isRoutine ? undefined : await index.sums.bytesWithoutSums.latest();
   return {
-    ...describeTotals(survey && { ...survey, value: survey.value.buckets }),
+    ...summary,
     ...(space && { freeBytes: space.freeBytes, totalBytes: space.totalBytes }),
     ...(bucketDisks.length > 0 && { bucketDisks }),
-    ...(indexing && { indexing }),
     ...(withoutSums && { bytesWithoutSums: withoutSums.value }),
     problems: problems.filter((problem) => problem !== undefined),
+  };
+}
+
+async function summarize({ index }: FileStore): Promise<Omit<StatusSummary, "version">> {
+  const survey = await index.survey();
+  const { progress: indexing } = index.indexer;
+  return {
+    ...describeTotals(survey && { ...survey, value: survey.value.buckets }),
+    ...(indexing && { indexing }),
   };
 }
 

@@ -28,14 +28,16 @@ export class FileBuckets {
     this.#context = context;
   }
 
-  async list(): Promise<BucketInfo[]> {
+  /** A recorded bucket is listed even without its directory, so `skipsStorage` omits none. */
+  async list(skipsStorage = false): Promise<BucketInfo[]> {
     const { catalog, tree } = this.#context;
     catalog.file.requireInPlace();
     const buckets: BucketInfo[] = [];
     const turn = new TimeSlice();
     for (const name of tree.places.list(catalog.read.listBucketNames())) {
       if (turn.isOver) await turn.rest();
-      const bucket = await this.find(name);
+      const row = skipsStorage ? catalog.read.findBucket(name) : undefined;
+      const bucket = row === undefined ? await this.find(name) : bucketInfo(row);
       if (bucket !== undefined) buckets.push(bucket);
     }
     return buckets;

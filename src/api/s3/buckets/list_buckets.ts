@@ -22,7 +22,7 @@ export const listBuckets: Handler<ServiceOperation> = async ({ request, caller, 
   const limit = parseMaxBuckets(request, isTolerant(services));
   const after = parseAfter(request);
   const wantedRegion = findQuery(request, "bucket-region") ?? "";
-  const wanted = (await store.listBuckets()).filter((bucket) =>
+  const wanted = (await store.listBuckets({ skipsStorage: true })).filter((bucket) =>
     (wantedRegion === "" || wantedRegion === regionOf(bucket, services)) &&
     bucket.name.startsWith(prefix ?? "") && bucket.name > after && isOperatorBucketName(bucket.name)
   );
