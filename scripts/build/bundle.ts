@@ -170,10 +170,9 @@ function loadFromPack(text: string, lazy: Chunks): string {
 }
 
 function packModule(packed: Chunks): string {
-  const bodies = [...packed].map(([name, text]) => [`./${name}`, toFunctionBody(text)]);
-  const pack = compress(JSON.stringify(Object.fromEntries(bodies)));
+  const entries = [...packed].map(([name, text]) => packEntry(`./${name}`, toFunctionBody(text)));
   return `import{openPack,openWorkers}from"./unpack.ts";
-    export const zs3Load=openPack(()=>"${pack}",import.meta.url);`;
+    export const zs3Load=openPack(new Map([${entries}]),import.meta.url);`;
 }
 
 async function packWorkers(sourceDir: string): Promise<string> {
@@ -181,12 +180,13 @@ async function packWorkers(sourceDir: string): Promise<string> {
     const file = `${sourceDir}/${name}.js`;
     await runDeno(["bundle", "--quiet", "--minify", `--output=${file}`, entry], sourceDir);
     const text = escapeWideCharacters(requireOnlyBuiltins(await Deno.readTextFile(file)));
-    return `["${name}",()=>"${compress(text)}"]`;
+    return packEntry(name, text);
   });
   return `export const zs3FindWorker=openWorkers(new Map([${await Promise.all(entries)}]));`;
 }
 
-function compress(text: string): string {
+/** Returns the source of one entry of `Packed` in unpack.ts. */
+function packEntry(name: string, text: string): string {
   const params = { [constants.BROTLI_PARAM_SIZE_HINT]: text.length };
-  return brotliCompressSync(text, { params }).toString("base64");
+  return `["${name}",()=>"${brotliCompressSync(text, { params }).toString("base64")}"]`;
 }

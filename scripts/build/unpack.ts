@@ -13,27 +13,30 @@ export const IMPORT = "zs3Import";
 
 type Load = (specifier: string) => Promise<unknown>;
 
+/**
+ * Source texts by name, each compressed with Brotli and encoded in base64. They are compressed
+ * separately, so that a command unpacks only the modules that it loads. Each is a function, so that
+ * its string is allocated only then.
+ */
+type Packed = ReadonlyMap<string, () => string>;
+
 const AsyncFunction = (async () => {}).constructor;
 
 /**
- * Returns a function that imports a packed module. `program` is the bundle's own URL.
- *
- * `packed` returns a JSON map from specifiers to function bodies, compressed with Brotli and
- * encoded in base64. It is a function so that threads that load no packed module do not allocate
- * the string.
+ * Returns a function that imports a packed module. `packed` has the function body of each
+ * specifier, and `program` is the bundle's own URL.
  *
  * The modules are not imported from blob URLs, because those differ in each process. Deno 2.9.6
  * would parse them twice at every start, and add them to its caches on disk, which it never prunes.
  */
-export function openPack(packed: () => string, program: string): Load {
+export function openPack(packed: Packed, program: string): Load {
   const modules = new Map<string, Promise<unknown>>();
-  let bodies: Readonly<Record<string, string>> | undefined;
   const evaluate: Load = async (specifier) => {
     if (specifier === PROGRAM) return await import(program);
     if (specifier.startsWith("node:")) return await import(specifier);
-    bodies ??= JSON.parse(decompress(packed()));
-    const body = bodies?.[specifier];
-    if (body === undefined) throw new Error(`${specifier} isn't in this program`);
+    const read = packed.get(specifier);
+    if (read === undefined) throw new Error(`${specifier} isn't in this program`);
+    const body = decompress(read());
     return await compileBody(`${body}\n//# sourceURL=zs3:${specifier.slice(2)}`)(load);
   };
   const load: Load = (specifier) => modules.getOrInsertComputed(specifier, evaluate);
@@ -45,10 +48,8 @@ export function compileBody(body: string): (load: Load) => Promise<unknown> {
   return AsyncFunction(IMPORT, body);
 }
 
-/** Returns a function that finds the URL of a worker's own bundle, which is encoded like a pack. */
-export function openWorkers(
-  packed: ReadonlyMap<string, () => string>,
-): (name: string) => string | undefined {
+/** Returns a function that finds the URL of a worker's own bundle. */
+export function openWorkers(packed: Packed): (name: string) => string | undefined {
   const urls = new Map<string, string>();
   return (name) => {
     const read = packed.get(name);

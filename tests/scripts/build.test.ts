@@ -53,11 +53,16 @@ Deno.test("build: modules of a pack import each other and the program, once", as
     "./b": toFunctionBody('import{state}from"zs3:program";var b="of b";state.count+=10;export{b};'),
     "./c": toFunctionBody('import"./b";function c(){return this}export{c};'),
   };
-  const packed = brotliCompressSync(JSON.stringify(bodies)).toString("base64");
-  const load = openPack(() => packed, program);
+  const unpacked = [];
+  const packed = Object.entries(bodies).map(([name, body]) => [name, () => {
+    unpacked.push(name);
+    return brotliCompressSync(body).toString("base64");
+  }]);
+  const load = openPack(new Map(packed), program);
   const { state } = await import(program);
   const [a, b] = await Promise.all([load("./a"), load("./b")]);
   assertEquals([a.b, a.name, b], ["of b", "y", { b: "of b" }]);
+  assertEquals(unpacked, ["./a", "./b"]);
   const { c } = await a.loadC();
   assertEquals(c(), undefined); // Modules run in strict mode.
   assertEquals(state.count, 11);
