@@ -207,6 +207,19 @@ Deno.test("missing: a directory on a disconnected file system affects no other b
   assertEquals((await store.listBuckets()).map(({ isMissing }) => isMissing), [true]);
 });
 
+test("a list that skips the storage has the missing and the new buckets too", async ({ store, dataDir, folder, away }) => {
+  Deno.renameSync(folder, away);
+  Deno.mkdirSync(`${dataDir}/a-new-folder`);
+  Deno.mkdirSync(`${dataDir}/Not A Bucket`);
+  const listed = await store.listBuckets({ skipsStorage: true });
+  assertEquals(listed.map(({ name, tags }) => [name, tags]), [
+    ["a-new-folder", undefined],
+    [BUCKET, SETTINGS.tags],
+  ]);
+  await store.updateBucket(BUCKET, { tags: { team: "b" } });
+  assertEquals((await store.listBuckets({ skipsStorage: true }))[1].tags, { team: "b" });
+});
+
 test("objects keep their metadata when files and directories are moved away and back", async ({ store, folder, away, reopen }) => {
   Deno.mkdirSync(away);
   const move = (from: string, to: string) => {

@@ -42,7 +42,9 @@ export async function getServerInfo({ operator, request, services }: AdminCall):
 }
 
 /** Returns why the totals cannot be trusted, or undefined if they are current. */
-function findUsageError({ objects, indexing, countedAgeSeconds }: StatusSummary): string | undefined {
+function findUsageError(
+  { objects, indexing, countedAgeSeconds }: StatusSummary,
+): string | undefined {
   if (objects === undefined) return "usage and objects are unknown, not 0";
   if (indexing !== undefined) return "usage and objects are still being counted";
   const ageMs = (countedAgeSeconds ?? 0) * 1000;

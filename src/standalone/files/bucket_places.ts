@@ -58,10 +58,12 @@ export class BucketPlaces {
 
   /** Returns the served folders, the directories that are buckets, and `recorded`, sorted. */
   list(recorded: readonly string[] = []): string[] {
-    const inside = this.#files.readDirectorySync(this.#dataDir)
-      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name))
-      .map(({ name }) => name);
-    return [...new Set([...inside, ...this.folders.keys(), ...recorded])].sort();
+    // The recorded names come first, because they are valid and already in order.
+    const names = new Set([...recorded, ...this.folders.keys()]);
+    for (const { name, kind } of this.#files.readDirectorySync(this.#dataDir)) {
+      if (kind === "directory" && !names.has(name) && isStoredBucketName(name)) names.add(name);
+    }
+    return [...names].sort();
   }
 }
 

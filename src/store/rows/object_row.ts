@@ -321,7 +321,14 @@ export function settingsOf(row: BucketRow): api.BucketSettings | undefined {
   return parsedSettings.getOrInsertComputed(row, () => JSON.parse(text));
 }
 
+const bucketInfos = new WeakMap<BucketRow, api.BucketInfo>();
+
+/** Returns the same object for the same row, so the caller must not modify it. */
 export function bucketInfo(row: BucketRow): api.BucketInfo {
+  return bucketInfos.getOrInsertComputed(row, parseBucketRow);
+}
+
+function parseBucketRow(row: BucketRow): api.BucketInfo {
   const settings = settingsOf(row);
   return {
     name: row.name,

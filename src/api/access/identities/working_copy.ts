@@ -43,22 +43,29 @@ export class WorkingCopy {
    */
   freeze(): { readonly identities: Identities; readonly json: readonly Uint8Array[] } {
     const json: Uint8Array[] = [];
-    const write = (text: string) => json.push(encoder.encode(text));
+    // The text between two segments forms one chunk, because each chunk is hashed separately.
+    let text = "";
+    const flush = (): void => {
+      json.push(encoder.encode(text));
+      text = "";
+    };
     const fields = Object.entries(this.identities).filter(([, value]) => value !== undefined)
       .map(([name, value], at) => {
         const label = `${at === 0 ? "{" : ","}${JSON.stringify(name)}:`;
         if (!Array.isArray(value)) {
-          write(label + JSON.stringify(value));
+          text += label + JSON.stringify(value);
           return [name, copyOf(value)];
         }
         const segments = this.#freezeList(value, this.#segments.get(name) ?? []);
         this.#segments.set(name, segments);
-        write(`${label}[`);
+        text += `${label}[`;
+        if (segments.length > 0) flush();
         json.push(...segments.map((segment) => segment.json));
-        write("]");
+        text += "]";
         return [name, Array.of<unknown>().concat(...segments.map(({ values }) => values))];
       });
-    write("}");
+    text += "}";
+    flush();
     this.#dirty.clear();
     return { identities: Object.fromEntries(fields), json };
   }

@@ -4,6 +4,7 @@ import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
 import { parseCount } from "../../protocol/parse_count.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
 import { bucketArn, ownerMembers, regionOf } from "./bucket.ts";
@@ -12,7 +13,7 @@ import { formatXmlDate } from "../../protocol/http_date.ts";
 import { formatToken, parseToken } from "../listing/list_token.ts";
 import type { ServiceOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
-import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { element, markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { isTolerant } from "../../protocol/tolerance.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListBuckets.html */
@@ -29,23 +30,26 @@ export const listBuckets: Handler<ServiceOperation> = async ({ request, caller, 
   const found = await filterVisibleBuckets({ caller, request, services }, wanted);
   const page = found.slice(0, limit);
   const last = found.length > limit ? page.at(-1) : undefined;
-  const Bucket = page.map((bucket) => ({
-    Name: bucket.name,
-    CreationDate: formatXmlDate(bucket.createdMs),
-    BucketRegion: regionOf(bucket, services),
-    BucketArn: bucketArn(bucket.name),
-  }));
-  return xmlReply(xmlDocument("ListAllMyBucketsResult", {
-    Owner: ownerMembers(accessKeyIdOf(caller)),
-    Buckets: { Bucket },
-    Prefix: prefix,
-    ContinuationToken: last && formatToken({ kind: "key", key: last.name }),
-  }));
+  return xmlReply(xmlDocument(
+    "ListAllMyBucketsResult",
+    { Owner: ownerMembers(accessKeyIdOf(caller)) },
+    element("Buckets", page.map((bucket) => bucketXml(bucket, regionOf(bucket, services)))),
+    { Prefix: prefix, ContinuationToken: last && formatToken({ kind: "key", key: last.name }) },
+  ));
 };
 
+/** The name has passed `isOperatorBucketName`, so it needs no escaping. */
+function bucketXml({ name, createdMs }: BucketInfo, region: string): Xml {
+  return markup(
+    `<Bucket><Name>${name}</Name><CreationDate>${formatXmlDate(createdMs)}</CreationDate>` +
+      `<BucketRegion>${text(region)}</BucketRegion><BucketArn>${
+        bucketArn(name)
+      }</BucketArn></Bucket>`,
+  );
+}
+
 function parseMaxBuckets(request: IncomingRequest, clamps: boolean): number {
-  const text = findQuery(request, "max-buckets");
-  const limit = parseCount("max-buckets", text, LIMITS.bucketsMax);
+  const limit = parseCount("max-buckets", findQuery(request, "max-buckets"), LIMITS.bucketsMax);
   if (limit === 0 && clamps) return LIMITS.bucketsMax; // Zero is an unset number in Go.
   if (limit >= 1 && (clamps || limit <= LIMITS.bucketsMax)) return limit;
   const message = `max-buckets must be between 1 and ${LIMITS.bucketsMax}.`;
