@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { getServerInfo } from "../../../src/api/minio/server_info.ts";
 
 async function describe(status: object) {
-  const operator = { status: () => Promise.resolve({ version: "2", problems: [], ...status }) };
+  const operator = { summarize: () => Promise.resolve({ version: "2", ...status }) };
   const request = { headers: new Headers({ host: "here:1" }) };
   return JSON.parse(
     JSON.stringify(
