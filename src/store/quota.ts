@@ -20,6 +20,11 @@ export interface Quota {
 /** A reservation of quota for a write in flight. Dispose of it after the change was reported. */
 export type Reservation = Disposable;
 
+/** The step of a multipart upload that needs a reservation. Only a recorder's completion does. */
+export type UploadStep =
+  | { readonly kind: "part" }
+  | { readonly kind: "completion"; readonly uploadId: string };
+
 /** The effect of a write or deletion on the size of a key. An interface would not be JSON. */
 export type KeyChange = {
   readonly key: string;
@@ -34,7 +39,7 @@ export type KeyChange = {
 /** The quota accounting that a store consults before it accepts bytes. */
 export interface QuotaTracker {
   /** Reserves space in a bucket that has a quota. Throws XMinioAdminBucketQuotaExceeded. */
-  reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation>;
+  reserve(bucket: string, quota: Quota, bytes: number, step?: UploadStep): Promise<Reservation>;
   /** Records a change in a bucket that has a quota. */
   noteChange(bucket: string, change: KeyChange): void;
   /** Records that an object was read. */

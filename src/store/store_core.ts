@@ -19,6 +19,7 @@ import {
   type Quota,
   type QuotaTracker,
   type Reservation,
+  type UploadStep,
 } from "./quota.ts";
 import { withReplication } from "./rules/replication_queue.ts";
 import * as rules from "./rules/changes.ts";
@@ -100,18 +101,28 @@ export class StoreCore<Blob> {
     return this.quotas && findQuota(settings);
   }
 
-  async reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation | undefined> {
-    return await this.quotas?.reserve(bucket, quota, bytes);
+  async reserve(
+    bucket: string,
+    quota: Quota,
+    bytes: number,
+    step?: UploadStep,
+  ): Promise<Reservation | undefined> {
+    return await this.quotas?.reserve(bucket, quota, bytes, step);
   }
 
   /** Reserves quota before a body is read. Call `fill` with the actual size once it has arrived. */
-  async reserveForBody(bucket: string, quota: Quota, declared: number | undefined) {
+  async reserveForBody(
+    bucket: string,
+    quota: Quota,
+    declared: number | undefined,
+    step?: UploadStep,
+  ) {
     const ahead = bytesToReserveEarly(quota, declared);
     const reservations = new DisposableStack();
-    reservations.use(await this.reserve(bucket, quota, ahead ?? 0));
+    reservations.use(await this.reserve(bucket, quota, ahead ?? 0, step));
     return {
       fill: async (size: number) => {
-        if (ahead === undefined) reservations.use(await this.reserve(bucket, quota, size));
+        if (ahead === undefined) reservations.use(await this.reserve(bucket, quota, size, step));
       },
       [Symbol.dispose]: () => reservations.dispose(),
     };

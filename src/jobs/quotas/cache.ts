@@ -12,7 +12,7 @@ import type { FileSearch } from "../../store/key_index.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
 import { COPY_CHECK_BATCH } from "../copy_check.ts";
 import { type AgeOptions, openAges } from "../clock/ages.ts";
-import { measureUploads, quotaExceeded } from "./bucket_size.ts";
+import { quotaExceeded } from "./bucket_size.ts";
 import { CacheScan } from "./cache_scan.ts";
 import type { Evictable } from "./disk_room.ts";
 import type { DropCount } from "./drop_count.ts";
@@ -20,6 +20,7 @@ import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./evict
 import { loadReadTimes } from "./read_times.ts";
 import { Recorder } from "./recorder.ts";
 import type { Listing } from "./saved_listings.ts";
+import { UploadSizes } from "./upload_sizes.ts";
 import { UseTable } from "./use_table.ts";
 import type { UseTotals } from "./use_file.ts";
 
@@ -71,9 +72,7 @@ export class Cache implements Evictable, Disposable {
   readonly #eviction: Eviction;
   readonly #recorder: Recorder;
   readonly #closing = new AbortController();
-  /** The size of the parts of each incomplete upload. */
-  readonly #uploads = new Map<string, number>();
-  #uploadBytes = 0;
+  readonly #uploads = new UploadSizes();
   #reservedBytes = 0;
   #waitingBytes = 0;
   /** The number of changes so far. */
@@ -105,7 +104,21 @@ export class Cache implements Evictable, Disposable {
   }
 
   get bytes(): number {
-    return this.table.totals.bytes + this.#uploadBytes;
+    return this.table.totals.bytes + this.#uploads.bytes;
+  }
+
+  get uploadBytes(): number {
+    return this.#uploads.bytes;
+  }
+
+  /** The bytes that a write must make room beside. A recorder drops nothing for mere parts. */
+  get #bindingBytes(): number {
+    return this.isRecorder ? this.table.totals.bytes : this.bytes;
+  }
+
+  /** The size that the cache will have after the writes that it has admitted. */
+  get #expectedBytes(): number {
+    return this.bytes + this.#reservedBytes - this.#uploads.completingBytes;
   }
 
   get isRecorder(): boolean {
@@ -162,18 +175,24 @@ export class Cache implements Evictable, Disposable {
 
   /** Records a new part, or with undefined the end of the upload. */
   noteUpload(uploadId: string, partBytes: number | undefined): void {
-    const before = this.#uploads.get(uploadId) ?? 0;
-    this.#setUpload(uploadId, partBytes === undefined ? 0 : before + partBytes);
+    this.#uploads.note(uploadId, partBytes);
   }
 
   async reserve(bytes: number): Promise<Reservation> {
     if (!this.table.totals.isCounted || this.isRecorder) await this.#awaitFirstScan();
     // In a cache that is above its quota, a write waits only until it has made room for itself.
-    await this.#take(bytes, Math.max(this.quota.bytes, this.bytes), true);
+    await this.#take(bytes, Math.max(this.quota.bytes, this.#bindingBytes), true);
     if (this.#needsTrim() && !this.#skipsSearch()) {
       this.#options.runInBackground(() => this.#trim());
     }
     return { [Symbol.dispose]: () => void (this.#reservedBytes -= bytes) };
+  }
+
+  /** Reserves the object that an upload becomes. Other caches have already reserved its parts. */
+  async reserveCompletion(uploadId: string, bytes: number): Promise<Reservation | undefined> {
+    if (!this.isRecorder) return undefined;
+    await this.#awaitFirstScan();
+    return await this.#uploads.reserveOnce(uploadId, () => this.reserve(bytes));
   }
 
   async giveWay(bytes: number): Promise<number> {
@@ -191,8 +210,10 @@ export class Cache implements Evictable, Disposable {
     return measure() - before;
   }
 
-  async dropForWrite(bytes: number): Promise<number> {
+  async dropForWrite(bytes: number, isPart: boolean): Promise<number> {
     await this.#awaitFirstScan();
+    // An upload may never end, so parts displace objects only until both take the same space.
+    if (isPart && this.#uploads.bytes >= this.table.totals.bytes) return 0;
     const before = this.freedBytes;
     const findBytes = () => this.isRecorder ? bytes - (this.freedBytes - before) : 0;
     while (findBytes() > 0 && await this.#recorder.makeRoom(findBytes));
@@ -214,7 +235,7 @@ export class Cache implements Evictable, Disposable {
     const dueMs = this.#lastScan.endedMs + SCAN_SHARE * this.#lastScan.tookMs;
     if (!this.table.totals.isCounted) await this.scan();
     else if (dueMs < timers.elapsed()) await search(() => this.scan());
-    else if (this.#uploads.size > 0) await this.#countUploads(); // Another node may end an upload.
+    else if (this.#uploads.bytes > 0) await this.#countUploads(); // Another node may end an upload.
     if (this.#refused === undefined) return;
     const bytes = Math.min(this.#refused.bytes, this.quota.bytes);
     try {
@@ -277,20 +298,8 @@ export class Cache implements Evictable, Disposable {
     this.#lastScan = { endedMs: timers.elapsed(), tookMs: timers.elapsed() - startMs };
   }
 
-  async #countUploads(): Promise<void> {
-    const { store, bucket } = this.#options;
-    const ended = new Set(this.#uploads.keys());
-    for await (const [uploadId, bytes] of measureUploads(store, bucket)) {
-      ended.delete(uploadId);
-      this.#setUpload(uploadId, bytes);
-    }
-    for (const uploadId of ended) this.#setUpload(uploadId, 0);
-  }
-
-  #setUpload(uploadId: string, bytes: number): void {
-    this.#uploadBytes += bytes - (this.#uploads.get(uploadId) ?? 0);
-    if (bytes === 0) this.#uploads.delete(uploadId);
-    else this.#uploads.set(uploadId, bytes);
+  #countUploads(): Promise<void> {
+    return this.#uploads.count(this.#options.store, this.bucket);
   }
 
   /**
@@ -301,7 +310,7 @@ export class Cache implements Evictable, Disposable {
     // If the quota is raised during the wait, eviction stops before it reaches `limit`.
     const findLack = () =>
       this.#isEnforced()
-        ? this.bytes + this.#reservedBytes + bytes - Math.max(limit, this.quota.bytes)
+        ? this.#bindingBytes + this.#reservedBytes + bytes - Math.max(limit, this.quota.bytes)
         : 0;
     const isFull = () => findLack() > 0;
     const mayDrop = () => isWrite && this.isRecorder;
@@ -390,7 +399,7 @@ export class Cache implements Evictable, Disposable {
 
   #needsTrim(): boolean {
     return !this.#isTrimming && this.#isEnforced() &&
-      this.bytes + this.#reservedBytes > highMark(this.quota);
+      this.#expectedBytes > highMark(this.quota);
   }
 
   /** Returns the used share of the headroom, so that eviction settles at the pace of the writes. */
@@ -405,7 +414,7 @@ export class Cache implements Evictable, Disposable {
     if (!this.#isCache) return 0;
     const slackBytes = Math.min(this.quota.bytes * SLACK_SHARE, SLACK_BYTES_MAX);
     const lowMark = highMark(this.quota) - slackBytes;
-    return this.bytes + this.#reservedBytes + this.#waitingBytes - lowMark;
+    return this.#expectedBytes + this.#waitingBytes - lowMark;
   }
 }
 

@@ -19,7 +19,7 @@ export interface Evictable {
   /** Whether the bucket drops unsent objects for its own writes. */
   readonly isRecorder: boolean;
   /** Frees `bytes` for a write to a recorder, or else drops nothing. Returns the freed bytes. */
-  dropForWrite(bytes: number): Promise<number>;
+  dropForWrite(bytes: number, isPart: boolean): Promise<number>;
 }
 
 /** The disks of a deployment. */

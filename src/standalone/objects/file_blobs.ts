@@ -317,7 +317,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   async #prepare({ bucket, key, part, sizeHint }: BlobTarget): Promise<DiskReserve> {
     const { faults, folders, journal, reserve, room, tree } = this.#context;
     const { versioning } = await this.#buckets.get(bucket);
-    if (room.isUsed) await room.admit(bucket, sizeHint);
+    if (room.isUsed) await room.admit(bucket, sizeHint, part !== undefined);
     await folders.prepareWrite(bucket, key);
     const own = await look(() => {
       checkPathLength(tree, bucket, key, versioning !== undefined);
@@ -368,7 +368,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       files,
       reserve,
       reserves: this.#context.room.reservesOf(bucket),
-      makeRoom: (bytes) => this.makeRoom(bucket, bytes),
+      makeRoom: (bytes) => this.#context.room.make(bucket, bytes, target.part !== undefined),
       bucket,
       openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),
       mtime: backdatedMtime(clock),

@@ -1,7 +1,7 @@
 /** A bucket with `drop-unsent` keeps its newest files, and counts those that it could not send. */
 
 import * as s3 from "@aws-sdk/client-s3";
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { statfsSync } from "node:fs";
 import { eachLimited } from "../../../src/base/async/concurrency.ts";
 import { ObjectClient } from "../../support/clients/object_client.ts";
@@ -17,6 +17,7 @@ import { until } from "../../support/until.ts";
 import { letCopiesRun } from "../../support/copies/held_copies.ts";
 
 const KiB = 1024;
+const MiB = 1024 * KiB;
 const FULL = "XMinioAdminBucketQuotaExceeded";
 
 /** Starts a center, and a recorder whose default quota holds five files of the default size. */
@@ -44,6 +45,21 @@ async function openRecorder({ size = "1M", options = "", dataDir = undefined } =
     put: (key: string, bytes = 190 * KiB) => box.client.put("rec", key, new Uint8Array(bytes)),
     async record(keys: Iterable<string>, bytes = undefined) {
       for (const key of keys) assertEquals(await box.put(key, bytes), "ok", key);
+    },
+    /** Uploads parts of 5 MiB until one is refused. Returns the request that completes them. */
+    async putParts(Key: string, count: number) {
+      const { UploadId } = await box.client.send(
+        new s3.CreateMultipartUploadCommand({ Bucket: "rec", Key }),
+      );
+      const upload = { Bucket: "rec", Key, UploadId, MultipartUpload: { Parts: [] } };
+      const Body = new Uint8Array(5 * MiB);
+      for (let PartNumber = 1; PartNumber <= count; PartNumber++) {
+        const { ETag } = await box.client.send(
+          new s3.UploadPartCommand({ ...upload, PartNumber, Body }),
+        );
+        upload.MultipartUpload.Parts.push({ PartNumber, ETag });
+      }
+      return new s3.CompleteMultipartUploadCommand(upload);
     },
     keys: async () => (await box.client.list("rec")).join(""),
     copies: async () => (await Array.fromAsync(remote.list(""), ({ key }) => key)).join(""),
@@ -166,7 +182,38 @@ Deno.test("a recorder with a long backlog drops by arrival, and its queue does n
   assertEquals(JSON.parse(stdout).replication[0].backlog, 1024);
 });
 
+Deno.test("a multipart upload drops files only when it is completed", async () => {
+  await using box = await openRecorder({ size: "12M" });
+  await box.cutLine("a", MiB);
+  await box.record("bcdefghijkl", MiB);
+  const completion = await box.putParts("m", 2);
+  assertEquals(await box.dropped(), 0);
+  await Promise.all([box.client.send(completion), box.client.send(completion)]);
+  assertEquals([await box.keys(), await box.dropped()], ["klm", 10]);
+
+  assertEquals((await assertRejects(() => box.putParts("huge", 3))).name, FULL);
+  assertEquals([await box.keys(), await box.dropped()], ["klm", 10]);
+  const { stdout } = await runProgram(["status", "--json", box.port()]);
+  assert(!stdout.includes("quota-full"), stdout);
+  // The abandoned parts cost no file either.
+  await box.record("n", MiB);
+  assertEquals([await box.keys(), await box.dropped()], ["lmn", 11]);
+});
+
 const ignore = !await isMountable("tmpfs");
+
+Deno.test("an upload that is larger than the disk leaves the newer files", { ignore }, async () => {
+  await using disk = await SmallDisk.mount("tmpfs", 64);
+  await using box = await openRecorder({ size: "1G", dataDir: `${disk.path}/data` });
+  await box.cutLine("a", 4 * MiB);
+  await box.record("bcdefghijklm", 4 * MiB);
+  await box.client.send(await box.putParts("n", 4));
+  await box.record("opqrstuvwxyz", 4 * MiB);
+  assertEquals((await assertRejects(() => box.putParts("huge", 20))).name, "StorageFull");
+  const kept = await box.keys();
+  assertMatch(kept, /uvwxyz$/);
+  assertEquals(kept.length + await box.dropped(), 26);
+});
 
 Deno.test(
   "a runaway log costs a recorder only the room for its own writes",
