@@ -6,9 +6,10 @@ export interface CopyCheck extends AsyncDisposable {
   /**
    * Returns why a current version must be kept, or undefined if it may be deleted. The version must
    * have been read before the check was opened, and the deletion must be conditional on it. The
-   * reason names no target, because any writer may see it.
+   * reason names no target, because any writer may see it. With `isDeleted`, the version lies below
+   * a delete marker. A target need not have it then, and it is kept only until the queue has passed.
    */
-  findHold(info: ObjectInfo): Promise<string | undefined>;
+  findHold(info: ObjectInfo, isDeleted?: boolean): Promise<string | undefined>;
   /** Returns whether this server is sending the key of a recorder to a target. */
   isInFlight(key: string): boolean;
   /** Removes the queued writes that `findHold` has found for a key, after the key was dropped. */

@@ -41,7 +41,8 @@ const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined w
 /** The skipped keys that a recorder examines again for every write, in case one has been sent. */
 const RECHECKED_KEYS_MAX = 128;
 
-export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota">, AgeOptions {
+export interface CacheOptions
+  extends Omit<EvictionOptions, "table" | "onQuota" | "isRecorder">, AgeOptions {
   readonly tablePath: string;
   /** The file that counts the objects which were dropped unsent. */
   readonly dropsPath: string;
@@ -95,7 +96,8 @@ export class Cache implements Evictable, Disposable {
     this.quota = quota;
     this.table = new UseTable({ path: options.tablePath, onFault: options.onFault });
     const onQuota = (stored: Quota | undefined) => this.noteQuota(stored);
-    this.#eviction = new Eviction({ ...options, table: this.table, onQuota });
+    const isRecorder = () => this.isRecorder;
+    this.#eviction = new Eviction({ ...options, table: this.table, onQuota, isRecorder });
     this.#recorder = new Recorder({ ...options, table: this.table, eviction: this.#eviction });
   }
 

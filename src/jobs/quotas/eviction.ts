@@ -19,7 +19,7 @@ import type {
 } from "../../store/object_store.ts";
 import { findQuota, type Quota } from "../../store/quota.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { BEING_COPIED, COPY_CHECK_BATCH, type CopyChecks } from "../copy_check.ts";
+import { BEING_COPIED, COPY_CHECK_BATCH, type CopyCheck, type CopyChecks } from "../copy_check.ts";
 import { sizeOf } from "./bucket_size.ts";
 import type { PeerUses } from "./cache_peers.ts";
 import type { Use } from "./use_file.ts";
@@ -48,6 +48,7 @@ export interface EvictionOptions {
   readonly findPeerUses: (keys: readonly string[]) => Promise<PeerUses>;
   /** Receives the bucket's stored quota before each batch, so that goals can follow it. */
   readonly onQuota: (quota: Quota | undefined) => void;
+  readonly isRecorder: () => boolean;
 }
 
 export interface Goal {
@@ -225,6 +226,20 @@ export class Eviction {
     return [];
   }
 
+  /**
+   * Returns why a key must wait for replication. A recorder counts what it loses, so it also asks
+   * for the versions below a delete marker.
+   */
+  async findHold(
+    { versions }: Candidate,
+    check: CopyCheck | undefined,
+  ): Promise<string | undefined> {
+    const newest = versions.find((version) => version.kind === "object");
+    const isDeleted = newest !== versions[0];
+    if (newest === undefined || (isDeleted && !this.#options.isRecorder())) return undefined;
+    return await check?.findHold(newest.object, isDeleted);
+  }
+
   /** Evicts candidates from the front of the list until the goal is reached. */
   async #evict(candidates: Candidate[], goal: Goal, kept: Map<Use, Kept>): Promise<void> {
     const { bucket, copies } = this.#options;
@@ -233,11 +248,7 @@ export class Eviction {
     while (candidates.length > 0 && goal.findBytes() > 0) {
       const urgency = goal.findUrgency?.() ?? 1;
       const group = candidates.splice(0, DELETIONS_MIN + urgency * (DELETIONS_MAX - DELETIONS_MIN));
-      const holds = await Promise.all(
-        group.map(({ versions: [newest] }) =>
-          newest.kind === "object" ? check?.findHold(newest.object) : undefined
-        ),
-      );
+      const holds = await Promise.all(group.map((candidate) => this.findHold(candidate, check)));
       let bytes = goal.findBytes();
       await Promise.all(group.map(async (candidate, index) => {
         const { use } = candidate;

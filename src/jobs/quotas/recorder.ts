@@ -98,8 +98,7 @@ export class Recorder {
       if (unlocked.length === 0) continue;
       const check = checks.use(await copies?.open(bucket));
       const examined = await Promise.all(unlocked.map(async (candidate) => {
-        const [newest] = candidate.versions;
-        const hold = newest.kind === "object" ? await check?.findHold(newest.object) : undefined;
+        const hold = await eviction.findHold(candidate, check);
         return { ...candidate, hold, check };
       }));
       const removable = examined.filter((each) => !isInFlight(each));

@@ -182,6 +182,24 @@ Deno.test("a recorder with a long backlog drops by arrival, and its queue does n
   assertEquals(JSON.parse(stdout).replication[0].backlog, 1024);
 });
 
+Deno.test("unsent versions below a delete marker are dropped in their turn, and counted", async () => {
+  await using box = await openRecorder();
+  const VersioningConfiguration = { Status: "Enabled" };
+  await box.client.send(
+    new s3.PutBucketVersioningCommand({ Bucket: "rec", VersioningConfiguration }),
+  );
+  await box.record("a");
+  await box.cutLine("b");
+  await box.record("cc");
+  for (const key of "ac") assertEquals(await box.client.delete("rec", key), "ok");
+  await box.record("de");
+  assertEquals([await box.keys(), await box.dropped()], ["bde", 0]);
+  await box.record("f");
+  assertEquals([await box.keys(), await box.dropped()], ["def", 1]);
+  await box.record("g");
+  assertEquals([await box.keys(), await box.dropped()], ["defg", 3]);
+});
+
 Deno.test("a multipart upload drops files only when it is completed", async () => {
   await using box = await openRecorder({ size: "12M" });
   await box.cutLine("a", MiB);

@@ -78,7 +78,7 @@ export class CopyGuard implements CopyChecks {
       checks.push(new TargetCheck({ ...this.#options, bucket, target, ...state }));
     }
     return {
-      async findHold(info) {
+      async findHold(info, isDeleted = false) {
         if (hasLostTarget) return "the rules of a replication target were lost";
         const matching = checks.filter(({ target }) => findRule(target, info.key) !== undefined);
         const isUnapplied = ({ url, rules }: DeclaredTarget): boolean =>
@@ -86,7 +86,7 @@ export class CopyGuard implements CopyChecks {
           !matching.some(({ target }) => target.url === normalizeUrl(url));
         if (isPending || configured.some(isUnapplied)) return "its replication has not started yet";
         for (const check of matching) {
-          const hold = await check.findHold(info);
+          const hold = await check.findHold(info, isDeleted);
           if (hold !== undefined) return hold;
         }
         return undefined;
@@ -125,13 +125,14 @@ class TargetCheck implements AsyncDisposable {
     this.queue = new QueueSearch(options.store, options);
   }
 
-  async findHold(info: ObjectInfo): Promise<string | undefined> {
+  async findHold(info: ObjectInfo, isDeleted: boolean): Promise<string | undefined> {
     const { store, bucket, target, isDown, timers } = this.#options;
     // An existing copy is not enough for these keys, because the pending change may be a deletion.
     if (await this.queue.has(info.key)) return isDown ? NOT_COPIED : BEING_COPIED;
     // A failure is stored before its entry leaves the queue, so the whole queue is read first.
     const progress = await (this.#progress ??= loadProgress(store, bucket, target));
     if (progress.failures.some(({ key }) => key === info.key)) return "copying it has failed";
+    if (isDeleted) return isProgressComplete(target, progress) ? undefined : NOT_COPIED;
     let destination: Destination;
     try {
       destination = await (this.#destination ??= this.#connect());
