@@ -464,6 +464,20 @@ export const PROBLEM_TOPICS = {
       meaning: "The clock went back, which delays expiry.",
       remedy: "Set the clock. If it is right, run `zs3 replication accept`.",
     },
+    "clock-record-lost": {
+      title: "The record of wrong clocks was damaged",
+      safety: "No data is lost. Objects may expire late",
+      page: "clocks",
+      meaning: "The record of wrong clocks was damaged, which delays expiry.",
+      remedy: "Check the disk and the clock, and run `zs3 replication accept`.",
+    },
+    "clock-record-unsaved": {
+      title: "A wrong clock could not be recorded",
+      safety: "Nothing expires early while the server runs, but objects may after a restart",
+      page: "clocks",
+      meaning: "The record of a wrong clock cannot be saved.",
+      remedy: "Make the data directory writable before a restart.",
+    },
     "target-clock": {
       title: "The clocks of this server and of a target differ",
       safety: "Copying and eviction continue, but nothing in the copied buckets expires by age",

@@ -740,8 +740,8 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "the count of a recorder's drops is not synced",
-    file: "jobs/quotas/drop_count.ts",
-    change: ["await file.sync();", ""],
+    file: "base/disk/small_files.ts",
+    change: ["await overwritten.sync();", ""],
     caughtBy: [
       "faults/durability/state_files.test.ts",
       "the count of a recorder's drops is durable",
@@ -749,8 +749,8 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "the name of a recorder's count is not synced",
-    file: "jobs/quotas/drop_count.ts",
-    change: ["await diskFiles.sync(dirname(dropsPath))", "{}"],
+    file: "base/disk/small_files.ts",
+    change: ["if (oldBytes === 0) await files.sync(dirname(path));", "{}"],
     caughtBy: [
       "faults/durability/state_files.test.ts",
       "the count of a recorder's drops is durable",

@@ -2,6 +2,7 @@
 /** Runs a server's jobs through boots, jumps and suspensions of a simulated clock. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { diskFiles } from "../../src/base/disk/files.ts";
 import { DAY_MS, HOUR_MS } from "../../src/base/quantities.ts";
 import { NO_META } from "../../src/copies/import/remote_source.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
@@ -318,12 +319,72 @@ Deno.test("an idle server does not write the record of its clock, and a busy one
   assert(read() !== stored);
 });
 
-Deno.test("a damaged record of the clock does not stop the server", async () => {
+Deno.test("a damaged record of the clock is named, and only delays expiry", async () => {
   await using box = await openBox();
-  for (const text of ["", "null", '{"sequence":{"nowMs":1}}']) {
-    await box.restart(0, 0, () => Deno.writeTextFile(`${box.dataDir}/.index/clock.json`, text));
+  const path = `${box.dataDir}/.index/clock.json`;
+  await box.restart(-400 * DAY_MS);
+  await box.record("a");
+  const stored = Deno.readTextFileSync(path);
+  for (
+    const text of ["", "null", '{"sequence":{"nowMs":1}}', stored.replace('"late":[', "$&null,")]
+  ) {
+    await box.restart(0, 0, () => Deno.writeTextFile(path, text));
+    await box.restart(0);
+    assertEquals(box.kinds(), ["clock-record-lost"]);
+    assertEquals((await box.accept()).length, 1);
     assertEquals(box.kinds(), []);
   }
+  await box.pass(29);
+  await box.assertLeft("a");
+  await box.pass(3);
+  await box.assertLeft("");
+});
+
+Deno.test("a late boot is noticed although the record is damaged", async () => {
+  await using box = await openBox();
+  await box.restart(-400 * DAY_MS, 0, () => Deno.truncate(`${box.dataDir}/.index/clock.json`));
+  await box.record("a");
+  assertEquals(box.kinds(), ["clock-record-lost", "clock-behind"]);
+  await box.restart(0, 40 * DAY_MS);
+  await box.assertLeft("a");
+});
+
+/** Makes these methods of `diskFiles` fail for the record of the clock, as on a full disk. */
+function refuseRecord(...methods: string[]) {
+  const real = { ...diskFiles };
+  for (const method of methods) {
+    diskFiles[method] = (path, ...others) => {
+      if (path.includes("clock.json")) throw new Error("no space");
+      return real[method](path, ...others);
+    };
+  }
+  return { [Symbol.dispose]: () => void Object.assign(diskFiles, real) };
+}
+
+Deno.test("a late boot is recorded without room for a new file", async () => {
+  await using box = await openBox();
+  using _full = refuseRecord("create");
+  await box.restart(-400 * DAY_MS);
+  await box.record("a");
+  await box.restart(0);
+  assertEquals(box.kinds(), []);
+  await box.assertLeft("a");
+});
+
+Deno.test("status names a wrong clock that cannot be recorded, until it is", async () => {
+  await using box = await openBox();
+  {
+    using _full = refuseRecord("create", "openWritable");
+    await box.restart(0);
+    assertEquals(box.kinds(), []);
+    await box.restart(-400 * DAY_MS);
+    await box.record("a");
+    assertEquals(box.kinds(), ["clock-behind", "clock-record-unsaved"]);
+  }
+  await box.runJobs();
+  assertEquals(box.kinds(), ["clock-behind"]);
+  await box.restart(0);
+  await box.assertLeft("a");
 });
 
 Deno.test("a server for tests follows a mocked clock", async () => {

@@ -61,6 +61,25 @@ export function replaceFile(
   }
 }
 
+/**
+ * Durably overwrites or creates a JSON file in place, which needs no free space unless the file
+ * grows. Spaces pad the text to `bytesMin` and to the old size. Only one sector is written atomically.
+ */
+export async function overwriteFile(
+  files: Files,
+  path: string,
+  text: string,
+  bytesMin = 0,
+): Promise<void> {
+  const oldBytes = files.stat(path)?.size ?? 0;
+  const bytes = Buffer.alloc(Math.max(Buffer.byteLength(text), bytesMin, oldBytes), " ");
+  bytes.write(text);
+  using overwritten = await files.openWritable(path);
+  await overwritten.write(bytes);
+  await overwritten.sync();
+  if (oldBytes === 0) await files.sync(dirname(path));
+}
+
 async function renameDurably(
   files: Files,
   file: OpenFile,

@@ -3,16 +3,13 @@
  * jumped. Every rule about age asks it, and so does the past of the copies.
  */
 
-import { dirname } from "node:path";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { diskFiles } from "../../base/disk/files.ts";
-import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
-import { unlessThrown } from "../../base/errors.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { DAY_MS, formatDuration } from "../../base/quantities.ts";
+import { systemReason } from "../../base/start_error.ts";
 import type { Ages } from "./ages.ts";
+import { type ClockRecord, loadRecord, newRecord, saveRecord } from "./clock_record.ts";
 import {
   acceptClock,
   type ClockSequence,
@@ -40,14 +37,6 @@ export interface ServerClockOptions {
   readonly readUptimeMs?: () => number;
 }
 
-interface ClockRecord {
-  readonly sequence: ClockSequence;
-  readonly dates: WrongDates;
-  /** The wrong dates that have not been searched for locked versions yet. */
-  readonly unsearched: readonly Span[];
-  readonly locks: readonly MisdatedLocks[];
-}
-
 /** The age at which the stored reading is renewed after a write. See the margin of a late span. */
 const STORE_INTERVAL_MS = 600_000;
 const UNSEARCHED_MAX = 200;
@@ -67,6 +56,10 @@ export class ServerClock implements AsyncDisposable {
   #savedMs = 0;
   /** Whether the file lacks more than the latest reading. */
   #isChanged = false;
+  /** The wrong dates that the next start would know. */
+  #savedDates: WrongDates;
+  /** The reason why later wrong dates could not be saved. */
+  #saveFailure: string | undefined;
 
   constructor(options: ServerClockOptions) {
     const { timers, path } = options;
@@ -74,12 +67,10 @@ export class ServerClock implements AsyncDisposable {
     this.#observedMs = timers.elapsed();
     this.#uptimeMs = options.readUptimeMs?.() ?? 0;
     this.#steadyMs = timers.now();
-    this.#record = (path === undefined ? undefined : readRecord(path)) ?? {
-      sequence: { nowMs: this.#steadyMs, skips: [] },
-      dates: { jumps: [], late: [] },
-      unsearched: [],
-      locks: [],
-    };
+    this.#record = path === undefined
+      ? newRecord(this.#steadyMs)
+      : loadRecord(path, this.#steadyMs);
+    this.#savedDates = this.#record.dates;
     this.#resume(this.#record.sequence);
   }
 
@@ -113,7 +104,7 @@ export class ServerClock implements AsyncDisposable {
   /** Takes the present reading as right, and ends the problems that `listProblems` has named. */
   accept(): void {
     const { sequence, dates } = this.#observe();
-    this.#change({ locks: [] });
+    this.#change({ locks: [], isLost: false });
     if (!sequence.isBehind) return;
     const nowMs = this.#steadyMs = this.#options.timers.now();
     const accepted = acceptClock(sequence, nowMs);
@@ -140,10 +131,20 @@ export class ServerClock implements AsyncDisposable {
     });
   }
 
+  /** Lists the problems that `accept` ends. */
   listProblems(): Problem[] {
-    const { sequence, locks } = this.#observe();
+    const { sequence, locks, isLost } = this.#observe();
     const behindMs = findUnansweredMs(sequence);
     const problems = locks.map(describeLocks);
+    if (isLost) {
+      problems.push({
+        kind: "clock-record-lost",
+        subject: "",
+        message:
+          "the record of wrong clocks, .index/clock.json, was damaged or unreadable, so everything that was written earlier ages again from zero",
+        actions: advise(["Check the disk and the clock, and then run", "zs3 replication accept"]),
+      });
+    }
     if (behindMs === undefined) return problems;
     return [...problems, {
       kind: "clock-behind",
@@ -153,9 +154,20 @@ export class ServerClock implements AsyncDisposable {
     }];
   }
 
+  findSaveProblem(): Problem | undefined {
+    if (this.#saveFailure === undefined) return undefined;
+    return {
+      kind: "clock-record-unsaved",
+      subject: "",
+      message:
+        `the clock was wrong, and that cannot be recorded in .index/clock.json: ${this.#saveFailure}`,
+      actions: advise("Remove that cause before you restart the server"),
+    };
+  }
+
   /**
    * Takes a reading, and saves what it has shown. The reading itself is saved only if `isBusy`, so
-   * that an idle disk can sleep. A failure is ignored, and the next call tries again.
+   * that an idle disk can sleep. After a failure, the next call tries again.
    */
   async maintain(isBusy: boolean): Promise<void> {
     this.#observe();
@@ -224,25 +236,17 @@ export class ServerClock implements AsyncDisposable {
     if (path === undefined) return;
     await this.#saves.run("", async () => {
       const record = this.#observe();
-      // A power failure may lose a mere reading, but never the record of a wrong clock.
-      const isUnsynced = record.dates.jumps.length + record.dates.late.length === 0;
+      const hasNewDates = record.dates !== this.#savedDates;
       this.#isChanged = false;
       this.#savedMs = this.#observedMs;
       try {
-        diskFiles.makeDirectory(dirname(path), PRIVATE_FOLDER);
-        await replaceFile(diskFiles, path, JSON.stringify(record), { isUnsynced });
-      } catch {
+        await saveRecord(path, record, hasNewDates);
+        this.#savedDates = record.dates;
+        this.#saveFailure = undefined;
+      } catch (error) {
         this.#isChanged = true;
+        if (hasNewDates) this.#saveFailure = systemReason(error);
       }
     });
   }
-}
-
-/** Returns undefined for a missing or damaged file. */
-function readRecord(path: string): ClockRecord | undefined {
-  const record = unlessThrown(Error, () => readJsonFile<ClockRecord | null>(path));
-  if (!record || !Number.isFinite(record.sequence?.nowMs)) return undefined;
-  const { sequence, dates, unsearched, locks } = record;
-  const lists = [sequence.skips, dates?.jumps, dates?.late, unsearched, locks];
-  return lists.every(Array.isArray) ? record : undefined;
 }

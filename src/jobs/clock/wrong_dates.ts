@@ -8,6 +8,8 @@ export interface WrongDates {
   readonly jumps: readonly Span[];
   /** The readings of a clock that was behind, in the order in which they were taken. */
   readonly late: readonly LateSpan[];
+  /** The time at which an earlier record was found damaged. Any date before it may be wrong. */
+  readonly lostMs?: number | undefined;
 }
 
 interface LateSpan extends Span {
@@ -30,10 +32,14 @@ function isWithin({ fromMs, untilMs }: Span, ms: number): boolean {
  * has given it, so an object that really is from a late span is also kept longer. `behindMs` is
  * the amount by which the clock trails the sequence now.
  */
-export function ageFrom({ jumps, late }: WrongDates, ms: number, behindMs: number): number {
+export function ageFrom(
+  { jumps, late, lostMs = -Infinity }: WrongDates,
+  ms: number,
+  behindMs: number,
+): number {
   const { setMs, byMs = 0 } = late.findLast((span) => isWithin(span, ms)) ?? {};
   // Until the clock is set, the running time counts, and the clock's steps forward do not.
-  const startMs = Math.max(ms, setMs ?? ms + byMs - behindMs);
+  const startMs = Math.max(ms, lostMs, setMs ?? ms + byMs - behindMs);
   // A jump is subtracted instead of restarting the age, so that repeated jumps cannot stop expiry.
   return jumps.reduce(
     (sumMs, { fromMs, untilMs }) => sumMs + Math.max(0, untilMs - Math.max(fromMs, startMs)),
@@ -75,6 +81,7 @@ export function markSet(dates: WrongDates, nowMs: number): WrongDates {
 /** Takes the readings from `setBackMs` to `nowMs` as right, and the later ones as wrong. */
 export function acceptDates(dates: WrongDates, setBackMs: number, nowMs: number): WrongDates {
   return {
+    lostMs: dates.lostMs && Math.min(dates.lostMs, nowMs),
     jumps: endSpans(dates.jumps, setBackMs),
     late: dates.late.filter((span) => !isWithin(span, nowMs))
       .map((span) => ({ ...span, setMs: span.setMs && Math.min(span.setMs, setBackMs) })),

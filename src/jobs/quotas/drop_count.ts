@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import type { Timers } from "../../base/async/timers.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { readJsonFile } from "../../base/disk/small_files.ts";
+import { overwriteFile, readJsonFile } from "../../base/disk/small_files.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 
@@ -102,10 +102,7 @@ export class DropCount {
     if (drops === this.#saved) return;
     try {
       diskFiles.makeDirectory(dirname(dropsPath), PRIVATE_FOLDER);
-      using file = await diskFiles.openWritable(dropsPath);
-      await file.write(new TextEncoder().encode(JSON.stringify(drops).padEnd(FILE_BYTES)));
-      await file.sync();
-      if (this.#saved === undefined) await diskFiles.sync(dirname(dropsPath));
+      await overwriteFile(diskFiles, dropsPath, JSON.stringify(drops), FILE_BYTES);
       this.#saved = drops;
       this.#isFailing = false;
     } catch (error) {

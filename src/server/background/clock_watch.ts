@@ -48,7 +48,7 @@ export class ClockWatch implements AsyncDisposable {
   }
 
   listProblems(): Problem[] {
-    return this.clock.listProblems();
+    return this.clock.listProblems().concat(this.clock.findSaveProblem() ?? []);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
