@@ -24,6 +24,8 @@ export function isExhausted(folder: string): boolean {
 
 /** Creates the file if it is missing and there is room. Random bytes defeat compression. */
 export async function holdBallast(folder: string, freeBytesMin: number): Promise<void> {
+  // A crash in `reclaimLog` leaves a log that has not been erased.
+  if (diskFiles.stat(linkOf(folder)) !== undefined) diskFiles.remove(linkOf(folder));
   if (diskFiles.stat(pathOf(folder))?.size === BALLAST_BYTES) return;
   if (diskFiles.space(folder).freeBytes < freeBytesMin || isExhausted(folder)) return;
   await Deno.writeFile(pathOf(folder), randomBytes(BALLAST_BYTES));
@@ -56,20 +58,24 @@ export function spendBallastOnLog(folder: string, logPath: string): void {
 
 /**
  * Runs `close`, in which SQLite removes the log at `logPath`. If there is no ballast, the log's
- * space becomes one, so that the next start on the same full disk has it too.
+ * space becomes one, so that the next start on the same full disk has it too. The log is
+ * erased first, because it holds the bytes of small objects that may have been deleted.
  */
 export function reclaimLog(folder: string, logPath: string, close: () => void): void {
-  const link = `${pathOf(folder)}.new`;
+  const link = linkOf(folder);
   unlessThrown(Error, () => {
     diskFiles.remove(link);
     if (diskFiles.stat(pathOf(folder)) === undefined) Deno.linkSync(logPath, link);
   });
   close();
   unlessThrown(Error, () => {
+    const { nlink, size } = Deno.statSync(link);
     // A log that has remained still holds commits, and must have no second name.
-    if (Deno.statSync(link).nlink === 1) diskFiles.rename(link, pathOf(folder));
-    else diskFiles.remove(link);
+    if (nlink !== 1) return;
+    overwriteStart(link, randomBytes(size));
+    diskFiles.rename(link, pathOf(folder));
   });
+  unlessThrown(Error, () => diskFiles.remove(link));
 }
 
 function overwriteStart(path: string, bytes: Uint8Array): void {
@@ -80,4 +86,8 @@ function overwriteStart(path: string, bytes: Uint8Array): void {
 
 function pathOf(folder: string): string {
   return `${folder}/ballast`;
+}
+
+function linkOf(folder: string): string {
+  return `${pathOf(folder)}.new`;
 }

@@ -1,7 +1,7 @@
 // Tags: own-process
 
 import { assertEquals } from "@std/assert";
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { holdBallast, reclaimLog, spendBallastOnLog } from "../../../src/base/disk/ballast.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
@@ -32,4 +32,18 @@ Deno.test("only a removed log becomes the ballast, and its commits never return"
   spendBallastOnLog(temp.path, log);
   const bytes = Deno.readFileSync(log);
   assertEquals([bytes.length, bytes.subarray(0, 32)], [4096, new Uint8Array(32)]);
+});
+
+Deno.test("the bytes of a removed log stay neither in the ballast nor beside it", async () => {
+  await using temp = await TempDir.make();
+  const log = `${temp.path}/catalog.db-wal`;
+  const text = "a deleted object".repeat(1000);
+  Deno.writeTextFileSync(log, text);
+  reclaimLog(temp.path, log, () => Deno.removeSync(log));
+  const ballast = readFileSync(`${temp.path}/ballast`);
+  assertEquals([ballast.length, ballast.includes("deleted")], [text.length, false]);
+  // A crash leaves the log under its temporary name.
+  Deno.writeTextFileSync(`${temp.path}/ballast.new`, text);
+  await holdBallast(temp.path, Infinity);
+  assertEquals(readdirSync(temp.path), ["ballast"]);
 });
