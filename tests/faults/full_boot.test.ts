@@ -2,6 +2,7 @@
 
 /** Starts a server that is not root on a disk that another program has filled to the last block. */
 
+import * as s3 from "@aws-sdk/client-s3";
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
@@ -185,19 +186,42 @@ Deno.test("a server starts on a disk without free inodes", { ignore: !isPossible
     await using program = await Program.start(options);
     using client = new ObjectClient(program);
     assertEquals(await client.put("files", "old", "kept"), "ok");
+    const VersioningConfiguration = { Status: "Enabled" };
+    await client.send(
+      new s3.PutBucketVersioningCommand({ Bucket: "rec", VersioningConfiguration }),
+    );
+    for (const body of "abc") assertEquals(await client.put("rec", "old", body), "ok");
     await program.stop();
   }
-  assertThrows(
-    () => {
-      for (let n = 0;; n++) Deno.writeTextFileSync(`${disk.path}/${n}`, "");
-    },
-    Error,
-    "No space left",
-  );
+  Deno.writeTextFileSync(`${options.dataDir}/.index/clock.json`, "damaged");
+  const takeInodes = () =>
+    assertThrows(
+      () => {
+        for (;;) Deno.writeTextFileSync(`${disk.path}/${crypto.randomUUID()}`, "");
+      },
+      Error,
+      "No space left",
+    );
+  takeInodes();
   await using program = await Program.start(options);
   using client = new ObjectClient(program);
   assertEquals(await client.get("files", "old"), "kept");
   assertEquals(await client.put("files", "new", "x"), "StorageFull");
+
+  const accept = () => runProgram(["replication", "accept", `--port=${new URL(program.url).port}`]);
+  const accepted = await accept();
+  assertStringIncludes(accepted.stdout, "accepted: the record of wrong clocks", accepted.stderr);
+  assertEquals(
+    JSON.parse(Deno.readTextFileSync(`${options.dataDir}/.index/clock.json`)).isLost,
+    false,
+  );
+
+  const { Versions } = await client.send(new s3.ListObjectVersionsCommand({ Bucket: "rec" }));
+  for (const { Key, VersionId } of [Versions[2], Versions[0], Versions[1]]) {
+    takeInodes();
+    await client.send(new s3.DeleteObjectCommand({ Bucket: "rec", Key, VersionId }));
+  }
+  assertEquals(await client.list("rec"), []);
   assertEquals(await client.delete("files", "old"), "ok");
 });
 

@@ -5,6 +5,7 @@
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
+import { isDiskFull } from "../../../base/disk/files.ts";
 import type { Problem } from "../../../base/problem.ts";
 import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
@@ -137,10 +138,7 @@ export class Holds {
       const resumed = { ...stored, nowMs: isLater ? activeMs : nowMs, skips, setBackMs };
       if (nowMs > 0) this.#serverClock.adopt(resumed);
       this.#hasClock = true;
-    } else if (clockAnswer !== this.#clockAnswer) {
-      this.#serverClock.accept();
-      await this.#serverClock.maintain(false);
-    }
+    } else if (clockAnswer !== this.#clockAnswer) await this.#acceptClock();
     this.#clockAnswer = clockAnswer;
     const { nowMs, isBehind } = this.clock;
     const isStale = Math.abs(nowMs - (stored?.nowMs ?? -Infinity)) > STORE_INTERVAL_MS;
@@ -284,6 +282,10 @@ export class Holds {
         held: held.filter((hold) => !ended.includes(hold)),
         accepted: [...accepted],
       };
+    }).catch(async (error) => {
+      // Only this node's clock can be answered without the shared record.
+      if (!isDiskFull(error) || bucket !== undefined || ended.length > 0) throw error;
+      await this.#acceptClock();
     });
     await this.update();
     return [...ended.map(describeHold), ...clock].map(({ message }) => message);
@@ -291,6 +293,11 @@ export class Holds {
 
   listProblems(lapseMs = HOUR_MS): Problem[] {
     return [...this.#list(lapseMs).map(describeHold), ...this.#serverClock.listProblems()];
+  }
+
+  async #acceptClock(): Promise<void> {
+    this.#serverClock.accept();
+    await this.#serverClock.maintain(false);
   }
 
   #list(lapseMs: number): Hold[] {
