@@ -482,15 +482,15 @@ export const PROBLEM_TOPICS = {
       title: "The clocks of this server and of a target differ",
       safety: "Copying and eviction continue, but nothing in the copied buckets expires by age",
       page: "clocks",
-      meaning: "A target's time differs by over 15 minutes.",
-      remedy: "Set the clock that is wrong.",
+      meaning: "A target's time or certificate contradicts the clock.",
+      remedy: "Set the clock that is wrong, or renew the certificate.",
     },
     "misdated-locks": {
       title: "Retentions may have been set under a wrong clock",
       safety: "zs3 has not changed them, so they may end earlier or later than intended",
       page: "clocks",
       meaning: "Locked versions have dates at which the clock was in doubt.",
-      remedy: "Extend the retentions, and run `zs3 replication accept`.",
+      remedy: "Extend those that end too early, and run `zs3 replication accept`.",
     },
     "records-lost": {
       title: "The server's users and replication settings are missing",

@@ -175,6 +175,7 @@ Deno.test("a virtual machine that is paused every weekend has its locks named on
     box.clock.wrongMs += 2 * DAY_MS;
     await box.runJobs();
     assertEquals(box.kinds(), kinds);
+    for (const { actions } of box.problems()) assertMatch(actions[0].label, /right if .* paused/);
     await box.accept();
   }
 });

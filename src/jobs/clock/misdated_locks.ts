@@ -51,7 +51,8 @@ export function describeLocks({ bucket, versions, key, untilMs }: MisdatedLocks)
       `under a wrong clock, such as that of ${JSON.stringify(key)}, until ` +
       new Date(untilMs).toISOString(),
     actions: advise(
-      "Extend the retentions that end too early, with PutObjectRetention",
+      "Check these dates. They are right if a virtual machine was only paused for over a day",
+      "If retentions end too early, extend them with PutObjectRetention",
       ["Then run", "zs3 replication accept"],
     ),
   };

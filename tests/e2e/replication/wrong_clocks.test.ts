@@ -140,5 +140,9 @@ Deno.test("a certificate that fails because of the clock says so", { ignore }, a
     }, () => problems);
     await box.untilExpired();
     assertEquals(await box.list("rec"), "a");
+    assertMatch(
+      (await box.status()).problems.join(),
+      /certificate of .*, so nothing expires by age/,
+    );
   }
 });

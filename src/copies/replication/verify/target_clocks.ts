@@ -71,13 +71,13 @@ export class TargetClocks {
   }
 }
 
-/** Returns one problem for each server whose time differs, among those of the targets' URLs. */
+/** Returns one problem for each server that disputes the clock, among the targets' URLs. */
 export function listSkewProblems(targets: readonly { readonly url: string }[]): Problem[] {
   const remote = targets.filter((target) => !isDirectory(target));
   const origins = new Set(remote.flatMap(({ url }) => URL.parse(url)?.origin ?? []));
-  return [...origins].flatMap((origin) => {
+  return [...origins].filter(disputesClock).map((origin) => {
     const leadMs = findSkewMs(origin);
-    if (leadMs === undefined) return [];
+    if (leadMs === undefined) return describeCertificate(origin);
     const skew = formatDuration(Math.round(Math.abs(leadMs) / 60_000) * 60_000);
     return {
       kind: "target-clock",
@@ -87,4 +87,17 @@ export function listSkewProblems(targets: readonly { readonly url: string }[]): 
       actions: advise("Set the clock that is wrong, and keep both synchronized with NTP"),
     };
   });
+}
+
+/** An expired certificate looks like a clock that is ahead, which would expire objects early. */
+function describeCertificate(origin: string): Problem {
+  return {
+    kind: "target-clock",
+    subject: origin,
+    title: "A target's certificate or this server's clock is wrong",
+    safety: "Nothing in the copied buckets expires by age until the target can be reached",
+    message:
+      `the certificate of ${origin} was not valid at this server's time, so nothing expires by age in the buckets that are copied there`,
+    actions: advise("Check this server's clock", "If it is right, renew the target's certificate"),
+  };
 }
