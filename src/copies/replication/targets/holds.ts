@@ -292,7 +292,9 @@ export class Holds {
   }
 
   listProblems(lapseMs = HOUR_MS): Problem[] {
-    return [...this.#list(lapseMs).map(describeHold), ...this.#serverClock.listProblems()];
+    // A lost record of the clock does not concern the copies, which store their own sequence.
+    const clock = this.#serverClock.listProblems().filter((it) => it.kind !== "clock-record-lost");
+    return [...this.#list(lapseMs).map(describeHold), ...clock];
   }
 
   async #acceptClock(): Promise<void> {
