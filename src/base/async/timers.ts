@@ -1,7 +1,7 @@
 /** Injectable timers, which let a simulation advance virtual time instead of waiting. */
 
 import { type Clock, systemClock } from "./clock.ts";
-import { nextTurn } from "./concurrency.ts";
+import { nextTurn, TURNS_PER_POLL } from "./concurrency.ts";
 
 export interface Timers extends Clock {
   /** Returns monotonic milliseconds since an arbitrary origin, for measuring durations. */
@@ -29,11 +29,18 @@ export const systemTimers: Timers = {
 const PARTS = 4;
 /** The timer lateness that is tolerated as normal jitter. */
 const LATE_MS_MAX = 100;
+/** The turns before an expiry. A call on a new connection needs several polls of the sockets. */
+const GRACE_TURNS = 4 * TURNS_PER_POLL;
+/** The longest duration of those turns, as a multiple of the timeout. */
+const GRACE_SHARE = 3;
 
 /**
  * Works like `Timers.after`, but does not count time during which this process was paused or
  * starved of CPU. The process cannot receive responses during a pause, so an ordinary timeout would
  * expire on resumption and blame a healthy peer.
+ *
+ * A busy event loop can also leave a response unread for seconds, while its timers keep firing. The
+ * expiry therefore waits until the sockets have been polled, which takes an idle loop about 3 ms.
  */
 export function afterExcludingPauses(timers: Timers, ms: number, callback: () => void): () => void {
   const partMs = ms / PARTS;
@@ -43,9 +50,19 @@ export function afterExcludingPauses(timers: Timers, ms: number, callback: () =>
     return timers.after(partMs, () => {
       const wasPaused = timers.elapsed() - startMs > 2 * partMs + LATE_MS_MAX;
       if (!wasPaused) partsLeft--;
-      if (partsLeft === 0) callback();
+      if (partsLeft === 0) void expire();
       else cancel = wait();
     });
+  };
+  const expire = async (): Promise<void> => {
+    let isCanceled = false;
+    cancel = () => isCanceled = true;
+    const endMs = timers.elapsed() + GRACE_SHARE * ms;
+    for (let turn = 0; timers.nextTurn && turn < GRACE_TURNS && timers.elapsed() < endMs; turn++) {
+      await timers.nextTurn();
+      if (isCanceled) return;
+    }
+    callback();
   };
   let cancel = wait();
   return () => cancel();

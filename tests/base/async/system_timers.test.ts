@@ -1,6 +1,7 @@
 /** Tests the system timers and pause-aware timeouts. */
 
 import { assert, assertEquals } from "@std/assert";
+import { nextTurn, TURNS_PER_POLL } from "../../../src/base/async/concurrency.ts";
 import { afterExcludingPauses, systemTimers } from "../../../src/base/async/timers.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 
@@ -67,4 +68,31 @@ Deno.test("afterExcludingPauses does not expire while the process is paused", as
   cancel();
   await timers.pass(2000);
   assertEquals([isOver, timers.waiting], [false, 0]);
+});
+
+Deno.test("afterExcludingPauses lets a busy event loop read the response, within a limit", async () => {
+  /** Returns when the timeout expired, or undefined if the response was read before. */
+  const run = async (turnMs: number, answeredTurn = Infinity) => {
+    const timers = new StepTimers();
+    let turns = 0;
+    let expiredMs;
+    const ended = Promise.withResolvers<void>();
+    timers.nextTurn = async () => {
+      timers.pause(turnMs);
+      if (++turns !== answeredTurn) return;
+      cancel();
+      await nextTurn().then(ended.resolve);
+    };
+    const startMs = timers.elapsed();
+    const cancel = afterExcludingPauses(timers, 2000, () => {
+      expiredMs = timers.elapsed() - startMs;
+      ended.resolve();
+    });
+    await timers.pass(2000);
+    await ended.promise.then(nextTurn);
+    return expiredMs;
+  };
+  assertEquals(await run(50, TURNS_PER_POLL), undefined);
+  assertEquals(await run(50), 8000);
+  assertEquals(await run(0), 2000);
 });
