@@ -1,4 +1,4 @@
-/** Measures the cost of each feature, beside MinIO. */
+/** Measures the cost of each feature, and compares it with MinIO. */
 
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { measureSuite } from "./features/measure_suite.ts";

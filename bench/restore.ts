@@ -3,8 +3,8 @@
  * plain files (`--to`), and the server into a new data directory (`--all`). `rclone copy` downloads
  * the same bucket with the same concurrency.
  *
- * The server that holds the copy counts the requests, and shares the cores. The benchmark counts the
- * files, and relies on each program to check their hashes. zs3 syncs every file and folder, and
+ * The server that holds the copy counts the requests, and shares the cores. The benchmark counts
+ * the files, and relies on each program to check their hashes. zs3 syncs every file and folder, and
  * rclone does not.
  */
 

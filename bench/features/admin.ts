@@ -1,4 +1,6 @@
-/** MinIO's admin API. `mc` sends the calls with encrypted bodies, whose cost depends on the client. */
+/**
+ * MinIO's admin API. `mc` sends the calls with encrypted bodies, whose cost depends on the client.
+ */
 
 import { GiB } from "../../src/base/limits.ts";
 import { addUsers, callAdmin, openMc, removeUsersLater } from "./admin_client.ts";

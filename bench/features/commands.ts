@@ -1,6 +1,6 @@
 /**
- * zs3's commands, beside the corresponding ones of `mc`. Other benchmarks time `check`, `backup`,
- * `replication` and `restore`.
+ * Compares zs3's commands with the corresponding ones of `mc`. Other benchmarks time `check`,
+ * `backup`, `replication` and `restore`.
  */
 
 import { KiB } from "../../src/base/limits.ts";

@@ -30,7 +30,9 @@ export function putOf(key: string): Draft {
   return { method: "PUT", path: `/${BUCKET}/${key}`, payload: PAYLOAD };
 }
 
-/** Stores objects for a server in `dir`. The build writes them itself, so it can open the catalog. */
+/**
+ * Stores objects for a server in `dir`. The build writes them itself, so it can open the catalog.
+ */
 export async function fill(build: Build, dir: string, objects: number): Promise<void> {
   await using server = await startQuiet(build, dir, "--durability=relaxed");
   for (let first = 0; first < objects; first += BATCH) {

@@ -14,7 +14,7 @@ interface NpmPackage {
 
 /** The entry points of the program, of the web console and of its worker. */
 const ENTRIES = ["main.ts", "src/console/app/main.tsx", "src/console/app/scale_picture.ts"];
-/** The main parts of Deno's runtime, whose texts are in `licenses/runtime/`. */
+/** The main parts of Deno's runtime, whose licenses are in `licenses/runtime/`. */
 const RUNTIME_PARTS = ["Deno", "V8", "ICU"];
 
 /**

@@ -65,7 +65,9 @@ const STREAMED: readonly string[] = ["PutObject", "UploadPart", "PostObject"];
  * (PostObject) or covers the body's hash (the Action of IAM and STS).
  */
 const FORMS: readonly string[] = ["PostObject", "Action"];
-/** The operations that build a page of up to 1,000 entries or more from a request without a body. */
+/**
+ * The operations that build a page of up to 1,000 entries or more from a request without a body.
+ */
 const LISTINGS: ReadonlySet<string> = new Set([
   "GetBucketLifecycleConfiguration",
   "GetObjectAttributes",

@@ -56,7 +56,7 @@ Deno.test("every row of DELETIONS.md has a name of its own, and a break", () => 
   );
 });
 
-/** Returns the location of each fsync in the file that lies in the replaced text of no break. */
+/** Returns the location of each fsync in the file that no break replaces. */
 function listUnbrokenFsyncs(file: string): string[] {
   const source = read(file);
   const texts = BREAKS.filter((it) => it.file === file).map(({ change: [from] }) => from);

@@ -1,4 +1,6 @@
-/** Runs the same commands with the real mc and with the image's stand-in, each on its own server. */
+/**
+ * Runs the same commands with the real mc and with the image's stand-in, each on its own server.
+ */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { setTimeout as sleep } from "node:timers/promises";

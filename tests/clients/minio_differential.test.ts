@@ -43,8 +43,8 @@ function withRandom(usualSeed: number, test: (random: SeededRandom) => Promise<v
 }
 
 /**
- * Leaves out the content of a current object that zs3 serves, but for which MinIO answers 503, as it
- * does on four drives with seed 59706193. Its size and ETag are still compared.
+ * Leaves out the content of a current object that zs3 serves, but for which MinIO answers 503, as
+ * it does on four drives with seed 59706193. Its size and ETag are still compared.
  */
 function skipUnreadable(expected, actual) {
   for (const [path, answers] of Object.entries(expected)) {

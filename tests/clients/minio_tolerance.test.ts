@@ -80,7 +80,9 @@ const STRICTER_IN_MINIO = [
   "an unsigned copy of a signed parameter",
 ];
 
-/** Returns the names of the harmless variations that failed, and of the harmful ones that did not. */
+/**
+ * Returns the names of the harmless variations that failed, and of the harmful ones that did not.
+ */
 async function findSurprises(url: string): Promise<readonly string[][]> {
   const send = sendOver(overSocket(url));
   await prepareBuckets(send);

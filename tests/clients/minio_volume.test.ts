@@ -65,7 +65,7 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
       [alias]: { url },
       [`${alias}_reader`]: { url, accessKey: "reader", secretKey: "reader-secret" },
     });
-  // Unless it is told to expect SSE-KMS, rclone takes every ETag of 32 digits for an MD5.
+  // Unless it is configured for SSE-KMS, rclone takes every ETag of 32 digits for an MD5.
   const readWithRclone = async (url) => {
     const accepted = {};
     for (const [key, sse] of [["kms", ""], ["kms", "aws:kms"], ["packed.log", ""]]) {

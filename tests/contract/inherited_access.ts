@@ -1,6 +1,7 @@
 /**
  * Restores each kind of entry in each kind of parent, and throws if its access has changed. It is a
- * program, because the umask applies to a whole process. Arguments: `mirror` or `s3`, and the umask.
+ * program, because the umask applies to a whole process. Arguments: `mirror` or `s3`, and the
+ * umask.
  */
 
 import { assertEquals } from "@std/assert";

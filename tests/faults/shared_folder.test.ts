@@ -217,7 +217,8 @@ async function runRound(world: World): Promise<void> {
   await runSteps(world, { ...REQUESTS, ...PROGRAMS, putMore: REQUESTS.put }, STEPS_PER_ROUND);
   const signal = random.pick(["SIGTERM", "SIGKILL"] as const);
   world.history.push(signal);
-  // After a crash, an unsettled upload whose file was removed looks like one that was never written.
+  // After a crash, an unsettled upload whose file was removed looks like one that was never
+  // written.
   const isSettled = async () =>
     /^zs3_journal_entries 0$/m.test((await zs3.send("GET", "/_zs3/metrics")).text);
   if (signal === "SIGKILL") await until(isSettled, "an empty journal");

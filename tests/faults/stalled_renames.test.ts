@@ -76,7 +76,7 @@ Deno.test("a rename on a hanging disk gets 503, delays no other bucket, and lose
       assertEquals(await rename(`home/${n}`, `home/${n}-renamed`), 200, `call ${n}`);
       channel.declareHanging();
     }
-    // The disk returns immediately, and then carries out the call that was given up.
+    // The disk returns immediately, and then carries out the call that was abandoned.
     release();
     statuses.add(await renaming);
     await until(() => !channel.isHanging, "the disk");

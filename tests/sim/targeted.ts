@@ -55,7 +55,7 @@ export function readThenLose(seed: number, broken: ClusterNodesOptions = {}): Pr
   });
 }
 
-/** Deletes the same versions through all nodes at once, while each message takes `delayMs`. */
+/** Deletes the same versions through all nodes concurrently, while each message takes `delayMs`. */
 export function deleteThroughAllNodes(seed: number, delayMs: number): Promise<void> {
   return play(seed, {}, [10], async ({ cluster, contents, ask }) => {
     await ask("n1", (store) => store.updateBucket(BUCKET, { versioning: "Enabled" }));

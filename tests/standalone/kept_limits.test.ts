@@ -82,7 +82,9 @@ Deno.test("no file is kept without the catalog of its time", () => {
   assertEquals([4, 6].map((bytes) => selectKept(times, () => bytes).size), [0, 2]);
 });
 
-/** Returns what stays of the files, oldest time first, when 100 GB are free on the server's disk. */
+/**
+ * Returns what stays of the files, oldest time first, when 100 GB are free on the server's disk.
+ */
 function keptOfEmptied(...losses: Record<string, number>[]): string[] {
   const times = losses.map((sizes, night) => ({
     stamp: stampOf(night * DAY_MS),

@@ -15,7 +15,7 @@ import {
 } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-/** The sizes of the old and the new file. Files of up to 64 KiB are read at once. */
+/** The sizes of the old and the new file. Files of up to 64 KiB are read in one call. */
 const SIZES = [[5_000, 12], [12, 12], [12, 5_000], [70_000, 12], [70_000, 70_000], [
   70_000,
   90_000,

@@ -13,7 +13,9 @@ export function simulateClock() {
   const real = { ...systemTimers };
   const { runIfDue } = FileScan.prototype;
   const { findHealth } = HistorySite.prototype;
-  /** The context of each target's last search, and the last addition for which a site could write. */
+  /**
+   * The context of each target's last search, and the last addition for which a site could write.
+   */
   const contexts = new Map();
   const claims = new WeakMap();
   let passedMs = 0;

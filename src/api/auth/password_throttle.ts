@@ -5,9 +5,9 @@
  * The wait precedes the check. Otherwise a client could take a missing answer for a wrong password,
  * and send its next guess immediately.
  *
- * A guesser can share the member's address, so the User-Agent decides the order. A device whose last
- * password was right does not wait, and the others go by their failures. A forged User-Agent gains
- * no guesses, because every failure delays the whole client.
+ * A guesser can share the member's address, so the User-Agent decides the order. A device whose
+ * last password was right does not wait, and the others go by their failures. A forged User-Agent
+ * gains no guesses, because every failure delays the whole client.
  *
  * A replaced password is refused but not counted, because a sync app retries it in parallel and
  * would keep the queue of its address full. Every other wrong password counts.

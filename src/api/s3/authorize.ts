@@ -150,7 +150,7 @@ async function authorizeCaller(
 }
 
 /**
- * Returns whether a new object's canned ACL changes nobody's access, and so needs no permission.
+ * Returns whether a new object's canned ACL changes no user's access, and so needs no permission.
  * The bucket's owner already has full control, unless objects belong to their writers.
  */
 function isIdleAcl(

@@ -25,7 +25,7 @@ const chunkSize = READ_BUFFER_BYTES;
 // An archive chooses its window, however small it is. Only `--long` and `--ultra` exceed 8 MiB.
 const ZSTD_WINDOW_LOG_MAX = 27; // Zstandard's own default
 const USUAL_ZSTD_WINDOW_BYTES = 8 * MiB;
-/** The part of the memory limit that the server needs beside a window. */
+/** The part of the memory limit that the server needs in addition to a window. */
 const SERVER_BYTES = 64 * MiB;
 
 /** The tar end-of-archive marker: two blocks of zeros. */
@@ -114,8 +114,8 @@ async function* decompressZstd(compressed: Bytes, first: Uint8Array): AsyncGener
 }
 
 /**
- * Returns the window of the first frame (RFC 8878, section 3.1.1.1). A frame with the single-segment
- * flag declares none, because its whole content is its window.
+ * Returns the window of the first frame (RFC 8878, section 3.1.1.1). A frame with the
+ * single-segment flag declares none, because its whole content is its window.
  */
 function findZstdWindowBytes([, , , , flags = 0, window = 0]: Uint8Array): number {
   const isSingleSegment = (flags & 0x20) !== 0;

@@ -8,7 +8,9 @@ const FOREIGN_TYPES = [
   0x65735546, 0x6a656a63, 0x1021997, 0x6969, 0xff534d42, 0xfe534d42, 0x4d44, 0x2011bab0,
 ];
 
-/** Returns whether Linux reaches the path through FUSE, a network or FAT. Throws if statfs fails. */
+/**
+ * Returns whether Linux reaches the path through FUSE, a network or FAT. Throws if statfs fails.
+ */
 export function isForeignFileSystem(path: string): boolean {
   return Deno.build.os === "linux" &&
     FOREIGN_TYPES.includes(callsFor(path).statfsSync(path).type >>> 0);

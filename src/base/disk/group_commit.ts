@@ -273,7 +273,7 @@ export class GroupCommit {
 
   /**
    * Returns whether a commit that found the disk full is worth repeating. After a checkpoint, the
-   * log is overwritten from its start. If that is not enough, the ballast is given up.
+   * log is overwritten from its start. If that is not enough, the ballast is released.
    */
   #makeRoom(error: unknown): boolean {
     const { path, onReconnect } = this.#options;
@@ -287,8 +287,8 @@ export class GroupCommit {
   }
 
   /**
-   * Runs an early checkpoint if the log has pages beyond the end of the database file. Once the disk
-   * is full, such pages would make every checkpoint fail, and the log could never be reused.
+   * Runs an early checkpoint if the log has pages beyond the end of the database file. Once the
+   * disk is full, such pages would make every checkpoint fail, and the log could never be reused.
    */
   #growSoon(): void {
     const { path, onReconnect } = this.#options;

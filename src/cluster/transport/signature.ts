@@ -66,8 +66,8 @@ export function findSignature(
 }
 
 /**
- * Verifies the body against the signature, and returns undefined on a mismatch. For a long frame, the
- * result includes the BLAKE3 hash of the frame's body.
+ * Verifies the body against the signature, and returns undefined on a mismatch. For a long frame,
+ * the result includes the BLAKE3 hash of the frame's body.
  */
 export function verifyBody(
   body: Uint8Array,

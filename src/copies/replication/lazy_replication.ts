@@ -1,5 +1,5 @@
 /**
- * Stands in for the replication job, whose code a single server loads only if it has a target or
+ * Wraps the replication job, whose code a single server loads only if it has a target or
  * receives a request about replication. On such a server, every new target arrives through `load`.
  */
 

@@ -14,8 +14,8 @@ const EARLIER_STATE = "only the administrator can restore this state, because it
   "before you got access to this folder";
 
 /**
- * Returns a reader that does not list the withheld states. Selecting one throws Unsupported, so that
- * a restore leaves the key out, and does not take it for an absent one.
+ * Returns a reader that does not list the withheld states. Selecting one throws Unsupported, so
+ * that a restore leaves the key out, and does not take it for an absent one.
  */
 export function withoutEarlier<Reader extends CopyReader>(reader: Reader, viewer: Viewer): Reader {
   return mapKeys(reader, (found) => limitKey(found, reader, viewer));

@@ -20,7 +20,9 @@ const FLUSH_BATCH = 32;
 /** The size of the buffer at which a change is followed by a write. */
 const BUFFERED_MAX = 20_000;
 const PAGE_ENTRIES = 64;
-/** The distance between positions while the clock does not lead. It is exact until the year 2248. */
+/**
+ * The distance between positions while the clock does not lead. It is exact until the year 2248.
+ */
 const POSITION_STEP = 2 ** -10;
 
 export class UseTable implements Disposable {

@@ -166,7 +166,9 @@ export function parseRecoveryKey(settings: Settings): string | undefined {
   throw new UsageError(`the recovery key is wrong, because ${MALFORMED_KEY}`);
 }
 
-/** Returns the server's declared targets, with the recovery key if they use it. Throws UsageError. */
+/**
+ * Returns the server's declared targets, with the recovery key if they use it. Throws UsageError.
+ */
 export function parseDeclaredTargets(settings: Settings): readonly DeclaredTarget[] {
   const hasKey = settings.find("recovery-key") !== undefined;
   return (settings.value("replicate") ?? []).map((target) => {

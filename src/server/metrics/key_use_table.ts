@@ -62,7 +62,7 @@ export function mergeUses(known: KeyUse | undefined, added: KeyUse, nowMs: numbe
   return { usedMs, operation, wroteMs };
 }
 
-/** Omits the times that lie in the future, and those of an earlier access key of the same name. */
+/** Omits the times that are in the future, and those of an earlier access key of the same name. */
 export function findValidUse(
   use: KeyUse | undefined,
   createdMs: number,

@@ -160,7 +160,9 @@ export class KeyUses implements AsyncDisposable {
   }
 }
 
-/** Lists the access keys with the user names of the other statistics, which hide the administrator. */
+/**
+ * Lists the access keys with the user names of the other statistics, which hide the administrator.
+ */
 function listKeys(
   { users, serviceAccounts = [] }: Identities,
   configured: readonly KeyPair[],

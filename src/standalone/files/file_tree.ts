@@ -1,7 +1,7 @@
 /**
  * Finds a key's file in its bucket's directory. This module does not use the catalog, and it writes
- * only to probe the file system. new_paths.ts chooses the path of a new file, tree_writer.ts creates
- * and removes the files, and bucket_mounts.ts detects a bucket's own disk.
+ * only to probe the file system. new_paths.ts chooses the path of a new file, tree_writer.ts
+ * creates and removes the files, and bucket_mounts.ts detects a bucket's own disk.
  *
  * For a bucket on a separate disk, the lookups run on the FileTree of that disk's worker. Call them
  * within `look` (see lookups.ts), and make changes with `run`.

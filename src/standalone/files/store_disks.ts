@@ -109,7 +109,9 @@ export class StoreDisks implements Disposable {
     requireAnswers();
   }
 
-  /** Splits the items into batches for one `look` each. `size` applies unless the disk is separate. */
+  /**
+   * Splits the items into batches for one `look` each. `size` applies unless the disk is separate.
+   */
   *split<T>(bucket: string, items: Iterable<T>, size = RESCAN_BATCH): Generator<T[]> {
     const sizeMax = this.isSeparate(bucket) ? LOOKUP_BATCH : size;
     let batch: T[] = [];

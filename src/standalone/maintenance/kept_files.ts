@@ -1,8 +1,9 @@
 /**
  * Keeps the content that a repeated backup would drop or replace. Nothing distinguishes a
  * deliberate change from an accident, an attack or a copy that has not finished, so all of it stays
- * for the time of `--keep`, within the limits of kept_limits.ts. This file only prepares the folders
- * and the records. The previous backup stays whole until it is replaced, and then `moveKept` runs.
+ * for the time of `--keep`, within the limits of kept_limits.ts. This file only prepares the
+ * folders and the records. The previous backup stays whole until it is replaced, and then
+ * `moveKept` runs.
  */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";

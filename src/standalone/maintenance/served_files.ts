@@ -16,7 +16,9 @@ import { isAlike } from "./kept_folder.ts";
 import type { PreviousBackup } from "./previous_backup.ts";
 
 export class ServedFiles {
-  /** The size of the copies that links have replaced. It is free once the previous backup is gone. */
+  /**
+   * The size of the copies that links have replaced. It is free once the previous backup is gone.
+   */
   releasedBytes = 0;
   /** Whether uploads need the space of the earlier copies. */
   isCrowded = false;

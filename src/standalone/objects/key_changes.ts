@@ -63,8 +63,8 @@ export type ChangeTarget = VersionAddress & { readonly uploadId?: string };
 
 /**
  * Aborts an attempt before its first write, because asynchronous work must be done outside the
- * transaction first. It is no Error, because most changes in a versioned bucket throw one, and would
- * pay for its stack trace.
+ * transaction first. It is no Error, because most changes in a versioned bucket throw one, and
+ * would pay for its stack trace.
  */
 class PreparationNeeded {
   constructor(readonly prepare: () => Promise<unknown>) {}

@@ -26,7 +26,7 @@ import { TempDir } from "../../support/temp_dir.ts";
 setMemoryBudget(128 * MiB);
 
 const NEVER = new Promise<void>(() => {});
-/** A text of 1 MiB in UTF-8. */
+/** A string of 1 MiB in UTF-8. */
 const TEXT = "<é>".repeat(256 * KiB);
 const FITTING = memoryFor("replies") / MiB;
 

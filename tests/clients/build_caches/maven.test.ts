@@ -9,7 +9,9 @@ const POM = `<project><modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId><artifactId>app</artifactId><version>1</version>
 </project>`;
 
-/** Keeps Maven 4 from asking every repository that a plugin's POM names for its list of prefixes. */
+/**
+ * Keeps Maven 4 from asking every repository that a plugin's POM names for its list of prefixes.
+ */
 const MAVEN_4 =
   "mvn-4 -Daether.remoteRepositoryFilter.prefixes=false --ignore-transitive-repositories";
 

@@ -1,4 +1,6 @@
-/** Queues of one name exist in two regions of moto, and each call must reach LocalStack's choice. */
+/**
+ * Queues of one name exist in two regions of moto, and each call must reach LocalStack's choice.
+ */
 
 import { assertEquals } from "@std/assert";
 import { send } from "../../support/localstack/send_requests.ts";
@@ -11,7 +13,9 @@ const US = "us-east-1";
 const CLOUD = "localhost.localstack.cloud:4566";
 const JOBS = "/000000000000/jobs";
 
-/** Each row has the client's region, the request's address, its QueueUrl, and the queue's region. */
+/**
+ * Each row has the client's region, the request's address, its QueueUrl, and the queue's region.
+ */
 const CHOICES = [
   [US, "localhost/", `http://sqs.${EU}.${CLOUD}${JOBS}`, EU],
   [US, "localhost/", `https://sqs.${EU}.amazonaws.com${JOBS}/`, EU],

@@ -1,4 +1,4 @@
-/** Tests a node's `--block-dirs` on real directories. A rename stands in for a mount. */
+/** Tests a node's `--block-dirs` on real directories. A rename simulates a mount. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { existsSync, globSync } from "node:fs";

@@ -174,7 +174,7 @@ export async function testKeyboard(t: Deno.TestContext, visit: ConsoleVisit, cli
     await visit.open("#/objects/endless/");
     await visit.sees(keyAt(0));
     await tabTo(keyAt(0));
-    // The console loads ten pages at once, so that it can sort their names.
+    // The console loads ten pages in a batch, so that it can sort their names.
     for (let count = 10 * KEYS_PER_PAGE; count <= 12 * KEYS_PER_PAGE; count += KEYS_PER_PAGE) {
       await visit.sees(`The first ${count.toLocaleString("en")} entries`);
       await press("End");

@@ -24,7 +24,9 @@ export function testHome(name: string, place: string, run: (home: Home) => Promi
   });
 }
 
-/** Runs a script in the folder, and waits until the mirror has followed or the bucket is refused. */
+/**
+ * Runs a script in the folder, and waits until the mirror has followed or the bucket is refused.
+ */
 export async function change(home: Home, script: string): Promise<void> {
   await home.shell(`cd "$PHOTOS"; ${script}`);
   if (!home.isRunning) await home.start();

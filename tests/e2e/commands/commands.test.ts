@@ -79,7 +79,8 @@ Deno.test(
     await using temp = await TempDir.make();
     await using program = await Program.start({ dataDir: temp.path, flags: ["--buckets=stuff"] });
     using client = new AwsClient(program);
-    // At the rate below, the check takes 30 seconds, so it can be interrupted even on a busy machine.
+    // At the rate below, the check takes 30 seconds, so it can be interrupted even on a busy
+    // machine.
     const large = new Uint8Array(30_000_000);
     for (const [Key, Body] of Object.entries({ ...BODIES, large })) {
       await client.send(new PutObjectCommand({ Bucket: "stuff", Key, Body }));

@@ -36,7 +36,9 @@ const signer = new AwsClient({
   retries: 0,
 });
 
-/** Each writer stores `bytes` under `key`. It may return how the object differs from a plain one. */
+/**
+ * Each writer stores `bytes` under `key`. It may return how the object differs from a plain one.
+ */
 const WRITERS = {
   async put({ server, key, bytes }) {
     await server.put(`/bkt/${key}`, bytes);

@@ -126,7 +126,8 @@ test("a read-only subfolder and an immutable file keep their versions", PLACES[0
 
 /**
  * Fills a folder of another user on the last disk. The server may write only the files `*-own`. The
- * pool shows the times of its first disk, so without `touch` only a late scan would find the folder.
+ * pool shows the times of its first disk, so without `touch` only a late scan would find the
+ * folder.
  */
 const FILL_LAST_DISK = `cd $LAST_DISK/photos; mkdir -m 777 theirs
   for name in a-own a-foreign b-own; do echo old >theirs/$name; done

@@ -2,8 +2,8 @@
 // Instead, CI runs e2e/replication/drop_unsent and e2e/packaging/appliance.
 
 /**
- * Follows the manual's page on recorders with five boxes and a center, each under a private systemd.
- * Every seed then takes the boxes through outages, `kill -9`, late clocks and full disks.
+ * Follows the manual's page on recorders with five boxes and a center, each under a private
+ * systemd. Every seed then takes the boxes through outages, `kill -9`, late clocks and full disks.
  * `ZS3_TEST_SEEDS=N` runs the seeds from 1 to N. The last seed has one box on ARM64.
  */
 

@@ -131,7 +131,9 @@ function exporting({ accessKeyId, secretAccessKey }: typeof ADMIN): string {
   return `export ZS3_ACCESS_KEY=${accessKeyId} ZS3_SECRET_KEY=${secretAccessKey}\n`;
 }
 
-/** Returns the sheet. After it was printed, the server gains a folder and a member, and loses a key. */
+/**
+ * Returns the sheet. After it was printed, the server gains a folder and a member, and loses a key.
+ */
 async function runFirstServer(world: World): Promise<string> {
   const { kind, copy, target, from, hasMasterKey } = world;
   // Only root can read Deno's cache, which the sources of a release need.

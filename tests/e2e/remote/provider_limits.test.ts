@@ -86,7 +86,9 @@ for (const kind of ["plain", "encrypted"] as const) {
     for (let n = 0; n < 24; n++) await world.write(`${n}`, PHOTO);
     await world.add();
     await world.settle();
-    /** Fails the first download of content more often than a client without outage retries tries. */
+    /**
+     * Fails the first download of content more often than a client without outage retries tries.
+     */
     const failDownload = (fault: string, times = 5) => {
       let failing;
       conditions.faultOf = ({ method, url: { pathname, search } }) => {

@@ -1,4 +1,6 @@
-/** Tests that status, `erase` and `accept` agree on the mass changes of a bucket with two mirrors. */
+/**
+ * Tests that status, `erase` and `accept` agree on the mass changes of a bucket with two mirrors.
+ */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { ConfiguredSecrets } from "../../../src/api/access/identities/configured_secrets.ts";

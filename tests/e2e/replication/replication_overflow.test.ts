@@ -1,4 +1,6 @@
-/** Tests the past of both kinds of copy when changes reach them late, together, or without times. */
+/**
+ * Tests the past of both kinds of copy when changes reach them late, together, or without times.
+ */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { existsSync } from "node:fs";

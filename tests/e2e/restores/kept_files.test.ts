@@ -135,7 +135,7 @@ Deno.test("a large deletion on the server's disk makes room for uploads", NEEDS.
   const { evicted } = JSON.parse(await world.backUp("--json")).summary.kept;
   assertEquals(world.kept().length, 6);
   assertEquals([...world.kept(), ...evicted.map((path) => basename(path))].sort(), keys);
-  // This would not fit beside all of the deleted files.
+  // This would not fit in addition to all of the deleted files.
   await world.put("new", 20);
 });
 

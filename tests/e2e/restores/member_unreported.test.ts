@@ -1,5 +1,7 @@
 // Tags: own-process
-/** Tests a member's grant after a removal by hand that neither the watcher nor the scan has seen. */
+/**
+ * Tests a member's grant after a removal by hand that neither the watcher nor the scan has seen.
+ */
 
 import { assertEquals } from "@std/assert";
 import { addMember } from "../../../src/api/access/member_users.ts";

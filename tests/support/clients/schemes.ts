@@ -19,7 +19,7 @@ export type Scheme = "http" | "https";
 export interface SchemeOptions {
   readonly ignore?: boolean;
   readonly flags?: readonly string[];
-  /** The member who has the credentials `minioadmin`, instead of the administrator. */
+  /** The member with the credentials `minioadmin`, instead of the administrator. */
   readonly member?: Member;
   /** The one scheme that a slow client uses, unless `ZS3_TEST_EXHAUSTIVE` is set. */
   readonly usual?: Scheme;

@@ -1,4 +1,6 @@
-/** A bucket with a webhook, a lifecycle rule and an off-site copy, for tests of operators' actions. */
+/**
+ * A bucket with a webhook, a lifecycle rule and an off-site copy, for tests of operators' actions.
+ */
 
 import { assert, assertEquals } from "@std/assert";
 import { eachLimited } from "../../../src/base/async/concurrency.ts";

@@ -157,7 +157,9 @@ export async function prepareBuckets(send: Send): Promise<void> {
 
 let keyCount = 0;
 
-/** Runs a variant of the operation on a new key. Returns its response, and whether it took effect. */
+/**
+ * Runs a variant of the operation on a new key. Returns its response, and whether it took effect.
+ */
 export async function perform(
   send: Send,
   operation: Operation,

@@ -46,7 +46,9 @@ export function findIntendedAction(action: string): string | undefined {
   return service === typed && !corrected ? undefined : `${service}:${corrected ?? name}`;
 }
 
-/** Returns whether the service is the known one, except for one edit or the order of its letters. */
+/**
+ * Returns whether the service is the known one, except for one edit or the order of its letters.
+ */
 function resembles(typed: string, known: string): boolean {
   const sorted = (word: string): string => [...word].sort().join("");
   return !SIMILAR_SERVICES.includes(typed) &&

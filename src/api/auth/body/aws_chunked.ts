@@ -87,7 +87,9 @@ export class AwsChunkedReader implements ByteSource {
     this.#expected = "line end";
   }
 
-  /** Consumes the bytes from `start` that belong to the expected line or tail. Returns their end. */
+  /**
+   * Consumes the bytes from `start` that belong to the expected line or tail. Returns their end.
+   */
   #takeText(wire: Uint8Array, start: number): number {
     const feed = this.#expected === "tail" ? -1 : wire.indexOf(LINE_FEED, start);
     const end = feed === -1 ? wire.length : feed + 1;

@@ -215,7 +215,7 @@ export class Discovery {
     const outcome = contact && contact.id !== self.id ? await gossip.exchange(contact) : undefined;
     if (outcome instanceof Error) this.#noteUnreached(address, outcome);
     else if (outcome && this.#met.size < LIMITS.membersMax) this.#met.add(address);
-    // A running node stays pending until it is met, so that no cluster is founded beside it.
+    // A running node stays pending until it is met, so that no second cluster is founded.
     if (outcome === "conflict" || outcome instanceof Error) this.#refused.add(address);
     else if (contact !== undefined || !this.#mayBeStalled(address)) {
       for (const known of [this.#refused, this.#discovered, this.#heardAt]) known.delete(address);

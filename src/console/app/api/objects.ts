@@ -170,8 +170,8 @@ export async function* entryPages(options: ListOptions) {
 }
 
 /**
- * Returns a deletion that the server refuses if the object is missing. With an entry's ETag, it also
- * refuses if the content has been replaced.
+ * Returns a deletion that the server refuses if the object is missing. With an entry's ETag, it
+ * also refuses if the content has been replaced.
  */
 export function ifUnchanged(entry: Entry): Deletable {
   const { key, etag, sizeBytes, modified } = entry.present ?? entry;

@@ -90,7 +90,9 @@ export function endSession(session: Session, kind: Ending["kind"]): void {
   location.reload();
 }
 
-/** Retains an editor's input in this tab, if the page is closing because the session has expired. */
+/**
+ * Retains an editor's input in this tab, if the page is closing because the session has expired.
+ */
 export function keepDraft(session: Session, id: string, draft: object): void {
   if (ending === "expired") sessionStorage.setItem(draftNameOf(session, id), JSON.stringify(draft));
 }

@@ -9,7 +9,10 @@ export interface Statement {
 const VERSION = "2012-10-17";
 const ARN = "arn:aws:s3:::";
 
-/** Returns the prefixes of the folders that a statement makes readable, whether it is in force or not. */
+/**
+ * Returns the prefixes of the folders that a statement makes readable, whether it is in force or
+ * not.
+ */
 export function listPublicFolders(policy: string | undefined, bucket: string): readonly string[] {
   const start = `${ARN}${bucket}/`;
   return statementsOf(policy).filter(isPublicRead).flatMap(resourcesOf).flatMap((resource) => {

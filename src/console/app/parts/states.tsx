@@ -23,7 +23,7 @@ export function Empty({ icon, title, children }: EmptyProps) {
   );
 }
 
-/** Stands in for content that is still loading, or whose request has failed with `error`. */
+/** Replaces content that is still loading, or whose request has failed with `error`. */
 export function Pending(
   { error, onRetry }: { readonly error: unknown; readonly onRetry: () => void },
 ) {

@@ -85,7 +85,7 @@ export function useEditor<Document>(
       const edited = edit(current, changes);
       if (isSame(edited, current)) return;
       await source.write(edited, approval);
-      // The user may have given up the permission to read the document.
+      // The user may have removed their own permission to read the document.
       await shown.refresh().catch(() => {});
       setInput({});
     },

@@ -3,7 +3,9 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 
-/** Returns the dialog, which calls `answer`. If there is nothing to ask, it calls `answer` itself. */
+/**
+ * Returns the dialog, which calls `answer`. If there is nothing to ask, it calls `answer` itself.
+ */
 type Render<Answer> = (answer: (value: Answer) => void) => ComponentChildren;
 
 /** Returns the dialog of the open question, and the function that asks one. */

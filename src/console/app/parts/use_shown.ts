@@ -44,7 +44,9 @@ export function useShown<State>(
   return { state, error, hasChanged, confirm, refresh };
 }
 
-/** Works like `useShown`, but starts with a state that the user has already seen, if there is one. */
+/**
+ * Works like `useShown`, but starts with a state that the user has already seen, if there is one.
+ */
 export function useShownAs<State>(
   seen: State | undefined,
   read: () => Promise<State>,

@@ -27,8 +27,8 @@ export function findRecoveryKey(typed: string): string | undefined {
 }
 
 /**
- * Ignores case, spaces, and the dashes and invisible characters that a word processor inserts. Reads
- * O as 0, and I and L as 1.
+ * Ignores case, spaces, and the dashes and invisible characters that a word processor inserts.
+ * Reads O as 0, and I and L as 1.
  */
 export function normalizeTyped(typed: string): string {
   return typed.toUpperCase().replace(/[\s\p{Dash}\p{Cf}]/gu, "")

@@ -11,8 +11,8 @@ export type Place = { readonly bucket: string; readonly path: string };
 
 /**
  * Yields the keys of a bucket's copy from which a file was moved to the place, and those with an
- * earlier state that has one of the ETags, as after a client's own copy and deletion. Both relations
- * are stored under the old key, so this reads all records of the bucket.
+ * earlier state that has one of the ETags, as after a client's own copy and deletion. Both
+ * relations are stored under the old key, so this reads all records of the bucket.
  */
 export async function* listRelatedKeys(
   { store, bucket }: Pick<OpenTarget, "store" | "bucket">,

@@ -270,7 +270,9 @@ export class HistoryFolder {
     }
   }
 
-  /** Yields the saved chunks, and checks the digest of each first. The caller checks `savedHash`. */
+  /**
+   * Yields the saved chunks, and checks the digest of each first. The caller checks `savedHash`.
+   */
   async *readContent(version: RecordedObject): Body {
     const carried = this.#carried.get(version.info);
     const { chunkDigests } = version;

@@ -332,7 +332,7 @@ function accessAtRemoval(
   }
   const fromMs = lost.fromMs - NOTICE_DELAY_MS_MAX;
   const possible = states.filter((it, at) => {
-    // A state also stands in for the dropped ones that followed it.
+    // A state also represents the dropped ones that followed it.
     const endMs = states[at - 1]?.fromMs ?? Infinity;
     // The assumed first state has described no file that arrived just before it ended.
     return it.fromMs < lost.untilMs && endMs >= (it.fromMs === 0 ? lost.fromMs : fromMs);
@@ -357,7 +357,8 @@ function hasAccess(entry: Access, { mode, gid, uid, acl, defaultAcl }: Access): 
 
 /**
  * Returns whether a state only adds the earlier dates of files that have just been written. It then
- * replaces the last state, because a date applies to one write, and uploads must not fill the record.
+ * replaces the last state, because a date applies to one write, and uploads must not fill the
+ * record.
  */
 function onlyAddsDates(last: FolderState, next: FolderState, nowMs: number): boolean {
   const isUpload = (file: FolderState["files"][number]): boolean => {

@@ -370,7 +370,9 @@ export class HistoryDestination implements Destination<Listing> {
   }
 }
 
-/** Checks the chunks of the existing versions. As with ordinary copies, "record" accepts archives. */
+/**
+ * Checks the chunks of the existing versions. As with ordinary copies, "record" accepts archives.
+ */
 export async function inspectSaved(
   folder: HistoryFolder,
   history: KeyHistory,

@@ -1,6 +1,6 @@
 /**
- * Writes the recovery sheet of an encrypted copy. The sheet may be years old when it is used, so the
- * restore learns of later folders from the copy.
+ * Writes the recovery sheet of an encrypted copy. The sheet may be years old when it is used, so
+ * the restore learns of later folders from the copy.
  */
 
 import { invalidArgument } from "../../../base/errors.ts";

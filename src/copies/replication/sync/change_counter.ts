@@ -24,7 +24,9 @@ import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 
 interface CounterOptions extends Pick<TargetContext, "store" | "holds" | "timers" | "isOwn"> {
   readonly background: Background;
-  /** Returns whether a search for moved files has followed the entry, and requests one otherwise. */
+  /**
+   * Returns whether a search for moved files has followed the entry, and requests one otherwise.
+   */
   readonly ensureSearched: (event: QueuedEvent) => Promise<boolean>;
 }
 
@@ -53,7 +55,9 @@ export class ChangeCounter {
     });
   }
 
-  /** Waits until the queued changes are counted. Returns false after a timeout. Any node can ask. */
+  /**
+   * Waits until the queued changes are counted. Returns false after a timeout. Any node can ask.
+   */
   async settle(bucket: string, signal = this.#options.background.signal): Promise<boolean> {
     const { store, timers } = this.#options;
     const endMs = timers.elapsed() + SETTLE_MS_MAX;

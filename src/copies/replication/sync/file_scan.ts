@@ -122,7 +122,8 @@ export class FileScan {
 
   /**
    * Returns the last queue entry after a search of all files that followed the start of a wait.
-   * Otherwise, it makes that search due. A watcher cannot replace it, as some changes cause no event.
+   * Otherwise, it makes that search due. A watcher cannot replace it, as some changes cause no
+   * event.
    */
   requireSearch(sinceMs: number): number | undefined {
     this.#requestedMs = Math.max(this.#requestedMs, sinceMs);

@@ -292,7 +292,9 @@ export class KeyCopier {
     });
   }
 
-  /** Deletes what is left of the uploads that nothing continues, as after a deletion and a restart. */
+  /**
+   * Deletes what is left of the uploads that nothing continues, as after a deletion and a restart.
+   */
   async discardIdleUploads(): Promise<void> {
     const { store, bucket, target, progress, timers, signal } = this.#context;
     for (const upload of listIdleUploads(progress)) {

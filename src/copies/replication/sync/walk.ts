@@ -58,7 +58,9 @@ export function inspectKeys(
   });
 }
 
-/** Collects the findings of all items. After a failure, it waits for the running ones and throws. */
+/**
+ * Collects the findings of all items. After a failure, it waits for the running ones and throws.
+ */
 export async function inspectEach<Item, Found extends KeyFinding>(
   items: readonly Item[],
   depth: Depth,

@@ -110,7 +110,9 @@ export class Drills implements AsyncDisposable {
     };
   }
 
-  /** Withdraws the proof of a copy in which a restore has found losses. A drill then judges them. */
+  /**
+   * Withdraws the proof of a copy in which a restore has found losses. A drill then judges them.
+   */
   async suspect(
     { bucket, target }: BucketTarget,
     reasons: ReadonlyMap<string, string>,

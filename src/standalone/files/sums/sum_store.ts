@@ -81,7 +81,9 @@ export class SumStore implements Disposable {
     return run;
   }
 
-  /** Ignores the saved runs, which a sound file has contradicted, unless they have been replaced. */
+  /**
+   * Ignores the saved runs, which a sound file has contradicted, unless they have been replaced.
+   */
   distrustSaved({ hash }: Content): void {
     const cached = this.#cached.peek(sumsIdOf(hash));
     if (cached?.isUnsaved) cached.isSavedWrong = true;

@@ -149,7 +149,7 @@ export class BoxLife {
     }
   }
 
-  /** The names count down, so that the order of the keys cannot stand in for that of arrival. */
+  /** The names count down, so that the order of the keys differs from that of their arrival. */
   async #upload() {
     const key = `${9999 - this.#uploads++}.mp4`;
     const size = (this.#random.oneIn(6) ? 10 : 150 + this.#random.below(250)) * KiB;

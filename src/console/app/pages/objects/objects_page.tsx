@@ -59,7 +59,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const search = useDebounced(searchText, SEARCH_AFTER_MS);
 
   const query = { ...folder, search, isRecursive: isDeep && search !== "", isWithDeleted };
-  // S3's order stands in for the ascending names of a huge folder. Others need the whole listing.
+  // S3's order approximates the ascending names of a huge folder. Others need the whole listing.
   const isSorted = order.by !== "name" || order.isDescending;
   const isPast = at !== undefined || isWithDeleted;
   const viewScan = search !== "" ? "search" : isSorted ? "sort" : isPast ? "history" : undefined;

@@ -1,4 +1,6 @@
-/** The editor for settings that are lists of rules. It adds, edits or removes one rule at a time. */
+/**
+ * The editor for settings that are lists of rules. It adds, edits or removes one rule at a time.
+ */
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";

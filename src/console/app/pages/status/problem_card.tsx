@@ -1,4 +1,6 @@
-/** Shows problems: the title of each, what is safe, and each action with its command and its button. */
+/**
+ * Shows problems: the title of each, what is safe, and each action with its command and its button.
+ */
 
 import type { AcceptButton, Action, ProblemDetail, UndoButton } from "../../../../base/problem.ts";
 import { client } from "../../api/client.ts";
