@@ -80,7 +80,10 @@ export async function addMember<Result>(
   } catch (error) {
     // The first error is the one to report.
     await call("DeleteUserPolicy", policy).catch(() => {});
-    await call("DeleteUser", { UserName }).catch(() => {});
+    const remains = await call("DeleteUser", { UserName }).then(() => false, () => true);
+    if (remains && error instanceof Error) {
+      error.message += ` The user ${UserName} was created, and could not be removed again.`;
+    }
     throw error;
   }
 }

@@ -1,9 +1,11 @@
 /** Authorizes and runs IAM operations, independently of the protocol that carries them. */
 
 import { accessDenied, S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { SignedCaller } from "../auth/keyring.ts";
 import { ACCOUNT_ACTIONS } from "./actions/account.ts";
-import type { ActionCall, Actions, Result, ServiceCall } from "./actions/action.ts";
+import type { Action, ActionCall, Actions, Result, ServiceCall } from "./actions/action.ts";
+import { planRemovals, type Step } from "./actions/deletion_steps.ts";
 import { GROUP_ACTIONS } from "./actions/groups.ts";
 import { ENTITY_POLICY_ACTIONS } from "./actions/entity_policies.ts";
 import { POLICY_ACTIONS } from "./actions/policies.ts";
@@ -39,10 +41,7 @@ export async function runAction(
   caller: SignedCaller,
   identify: () => SignedCaller,
 ): Promise<Result | void> {
-  const action = Object.hasOwn(IAM_ACTIONS, name) ? IAM_ACTIONS[name] : undefined;
-  if (action === undefined) {
-    throw new S3Error("InvalidAction", { message: `Could not find operation ${name}` });
-  }
+  const action = requireOperation(name);
   const { input, random, region, store, configured } = call;
   const { identities } = await store.current();
   // A session of the console has all permissions of its user, as on AWS.
@@ -50,11 +49,11 @@ export async function runAction(
   const authorize = async (identities: Identities, caller: SignedCaller) => {
     // No policy applies to a configured administrator, and finding the resource scans all users.
     if (caller.role === "admin" && caller.identity === undefined) return;
-    for (const resourceOf of [action.resourceOf, action.nextResourceOf]) {
-      const resource = resourceOf?.({ input, identities, caller });
-      if (resource !== undefined) {
-        await authorizeAction(caller, name, resource, { ...call, identities });
-      }
+    await authorizeStep({ name, input }, caller, { ...call, identities });
+    for (const step of planRemovals(name, { input: input.copy(), identities, caller })) {
+      // Each step has the budget that it would have as a request of its own.
+      const request = { ...call.request, effort: { left: LIMITS.policyStepsMax } };
+      await authorizeStep(step, caller, { ...call, request, identities });
     }
   };
   await authorize(identities, caller);
@@ -65,6 +64,9 @@ export async function runAction(
     // A parameter that only the authorization has read must not count as handled.
     const own = input.copy();
     const context = { caller, nowMs, random, region, isConfigured, findKeyUse };
+    for (const step of planRemovals(name, { input: input.copy(), identities, caller })) {
+      requireOperation(step.name).run({ ...context, input: step.input, identities, sealSecret });
+    }
     const result = action.run({ ...context, input: own, identities, sealSecret });
     own.requireAllRead(name);
     return result;
@@ -75,6 +77,24 @@ export async function runAction(
     // Authorize again, because an earlier change in the queue may have revoked the permission.
     (identities) => authorize(identities, identify()),
   );
+}
+
+function requireOperation(name: string): Action {
+  const action = Object.hasOwn(IAM_ACTIONS, name) ? IAM_ACTIONS[name] : undefined;
+  if (action !== undefined) return action;
+  throw new S3Error("InvalidAction", { message: `Could not find operation ${name}` });
+}
+
+async function authorizeStep(
+  { name, input }: Step,
+  caller: SignedCaller,
+  call: ServiceCall & { readonly identities: Identities },
+): Promise<void> {
+  const action = requireOperation(name);
+  for (const resourceOf of [action.resourceOf, action.nextResourceOf]) {
+    const resource = resourceOf?.({ input, identities: call.identities, caller });
+    if (resource !== undefined) await authorizeAction(caller, name, resource, { ...call, input });
+  }
 }
 
 /** Returns the time of an operation. A member's grants follow all that has happened to the files. */
