@@ -1,7 +1,10 @@
 /**
- * `GET /_zs3/public-access` reports what anonymous clients can do in a bucket or a folder, and
- * which setting decides that. It asks `decideAccess` about a sample key for each pattern of the
- * policy, and finds the deciding setting by asking again without it.
+ * `GET /_zs3/public-access` reports what anonymous clients and arbitrary users can do in a bucket
+ * or a folder, and which setting decides that. It asks `decideAccess` about a sample key for each
+ * pattern of the policy, and finds the deciding setting by asking again without it.
+ *
+ * Samples can prove access, but not its absence. A bucket is therefore reported as private only if
+ * no statement and no ACL that is in force grants anything to everyone.
  */
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
@@ -11,20 +14,27 @@ import { LIMITS } from "../../base/limits.ts";
 import { allVersions } from "../../store/all_versions.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
-import { isPublic } from "../access/policy/evaluate.ts";
+import { allActions, kindOfAction } from "../access/actions/action_names.ts";
+import { isOpenGrant, isPublic } from "../access/policy/evaluate.ts";
 import { findPolicy } from "../access/policy/policy_cache.ts";
 import { S3_ARN } from "../access/policy/policy.ts";
 import type { AdminRequest } from "../admin/admin_request.ts";
 import type { Authentication } from "../auth/authenticate.ts";
+import type { Caller } from "../auth/keyring.ts";
 import { grantsOf, isPublicGrant, type Permission } from "../protocol/headers/grants.ts";
-import { type AuthorizationContext, isAllowed } from "../s3/access.ts";
+import { type AuthorizationContext, isAllowed, isRestricted } from "../s3/access.ts";
+import { grantsInForce } from "../s3/acl/acl_rights.ts";
 import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
 import { SETTINGS } from "./permissions.ts";
 
-export type PublicAction = keyof typeof ACTIONS;
+export type PublicAction = keyof typeof ACTIONS | "other";
 
 export interface PublicGrant {
   readonly action: PublicAction;
+  /** The policy action, if `action` is "other". */
+  readonly name?: string;
+  /** Whether the grant is for every user with credentials, but not for anonymous clients. */
+  readonly needsCredentials?: true;
   /** A key or a pattern of keys, as in a policy. For listings, it is a pattern of prefixes. */
   readonly pattern: string;
   /**
@@ -40,6 +50,8 @@ export interface PublicAccessReport {
   readonly grants: readonly PublicGrant[];
   /** Whether the ACLs of all objects were checked, or are not in force. */
   readonly isComplete: boolean;
+  /** Whether it is certain that anonymous clients and arbitrary users are granted nothing. */
+  readonly isPrivate: boolean;
 }
 
 /** The policy actions, any of which counts as the public action. */
@@ -74,9 +86,17 @@ const OBJECT_ACL_ACTIONS = new Map<PublicAction, Permission>([
 /** Stands for any name, in place of a wildcard. */
 const ANY_NAME = "zs3-any-name";
 const OBJECT_ACLS_SHOWN_MAX = 3;
+const OTHER_ACTIONS_SHOWN_MAX = 3;
+
+/** A caller with valid credentials, whom no policy or ACL names. */
+const STRANGER: Caller = { kind: "signed", accessKeyId: ANY_NAME, role: "user" };
+
+type Judgment = Pick<PublicGrant, "outcome" | "source" | "needsCredentials">;
 
 interface Probe {
   readonly action: PublicAction;
+  /** The policy action, if `action` is "other". */
+  readonly name?: string;
   readonly key: string;
   readonly versionId?: string | undefined;
 }
@@ -99,15 +119,43 @@ export async function answerPublicAccess(
   const actions = (Object.keys(ACTIONS) as PublicAction[])
     .filter((action) => !isReadOnly(name) || !["write", "delete", "tag"].includes(action));
   const grants: PublicGrant[] = [];
-  for (const action of actions) grants.push(...await listGrants(asking, bucket, action, prefix));
+  const isOpen = services.keyring.forAllRequests !== undefined;
+  if (isOpen || hasOpenGrant(withoutBlock(bucket))) {
+    for (const action of actions) grants.push(...await listGrants(asking, bucket, action, prefix));
+    if (prefix === "" && !grants.some(isInForce)) grants.push(...await listOthers(asking, bucket));
+  }
   const checksObjects = findQuery(request, "objects") === "true" &&
     await isAllowed(asking, { need: "listAll", actions: ["ListBucketVersions"], bucket: name });
   const objects = checksObjects ? await listObjectGrants(asking, bucket, prefix) : undefined;
-  return {
-    grants: [...grants, ...objects?.grants ?? []],
-    isComplete: objects?.isComplete === true ||
-      bucket.settings?.ownership === "BucketOwnerEnforced",
-  };
+  grants.push(...objects?.grants ?? []);
+  const isComplete = objects?.isComplete === true ||
+    bucket.settings?.ownership === "BucketOwnerEnforced";
+  const isPrivate = isComplete && !grants.some(isInForce) && !hasOpenGrant(bucket);
+  return { grants, isComplete, isPrivate };
+}
+
+function isInForce({ outcome }: Judgment): boolean {
+  return outcome === "allowed" || outcome === "conditional";
+}
+
+/** Returns whether the policy or the bucket's ACL grants anything to everyone, despite the block. */
+function hasOpenGrant(bucket: BucketInfo): boolean {
+  const { name, policy, acl, owner } = bucket;
+  const statements = policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
+  return (statements.some(isOpenGrant) && !isRestricted(bucket)) ||
+    grantsInForce(bucket, grantsOf(acl, { owner, bucketOwner: owner })).some(isPublicGrant);
+}
+
+/** Returns the first grants in force for the policy actions that `ACTIONS` does not name. */
+async function listOthers(asking: AuthorizationContext, bucket: BucketInfo) {
+  const named: readonly string[] = Object.values(ACTIONS).flat();
+  const grants: PublicGrant[] = [];
+  for (const name of allActions()) {
+    if (grants.length >= OTHER_ACTIONS_SHOWN_MAX) break;
+    if (named.includes(name)) continue;
+    grants.push(...(await listGrants(asking, bucket, "other", "", name)).filter(isInForce));
+  }
+  return grants;
 }
 
 /** Omits each pattern that has the same outcome as the closest folder around it. */
@@ -116,27 +164,31 @@ async function listGrants(
   bucket: BucketInfo,
   action: PublicAction,
   prefix: string,
+  name?: string,
 ): Promise<PublicGrant[]> {
   const grants: PublicGrant[] = [];
-  for (
-    const pattern of action === "share" || action === "configure"
-      ? ["*"]
-      : listPatterns(bucket, action, prefix)
-  ) {
+  const asked = { action, ...name !== undefined && { name } };
+  const hasPatterns = action === "list" || isOnObjects(asked);
+  for (const pattern of hasPatterns ? listPatterns(bucket, action, prefix) : ["*"]) {
     const key = pattern.replace(
       /\$\{([*?$])\}|\$\{[^}]*\}|[*?]/g,
       (sign, escaped) => escaped ?? (sign === "?" ? "z" : ANY_NAME),
     );
     if (key !== "" && !isKey(key)) continue;
-    const found = await judge(asking, bucket, { action, key });
+    const found = await judge(asking, bucket, { ...asked, key });
     const around = grants.findLast((it) =>
       it.pattern.endsWith("*") && pattern.startsWith(it.pattern.slice(0, -1))
     );
-    if (found.outcome !== (around?.outcome ?? "refused")) {
-      grants.push({ action, pattern, ...found });
-    }
+    const isSame = found.outcome === (around?.outcome ?? "refused") &&
+      found.needsCredentials === around?.needsCredentials;
+    if (!isSame) grants.push({ ...asked, pattern, ...found });
   }
   return grants;
+}
+
+function isOnObjects({ action, name = "" }: Omit<Probe, "key">): boolean {
+  if (action === "other") return kindOfAction(name) === "object";
+  return !["list", "share", "configure"].includes(action);
 }
 
 /** Returns the folder's own pattern, and those of the policy that reach into it, widest first. */
@@ -171,7 +223,7 @@ async function listObjectGrants(
   asking: AuthorizationContext,
   bucket: BucketInfo,
   prefix: string,
-): Promise<PublicAccessReport> {
+): Promise<Omit<PublicAccessReport, "isPrivate">> {
   const grants: PublicGrant[] = [];
   let checked = 0;
   const query = { prefix, skipsHashing: true };
@@ -195,13 +247,25 @@ async function listObjectGrants(
   return { grants, isComplete: true };
 }
 
+/** Judges an anonymous request, and then a stranger's if the anonymous one is refused. */
 async function judge(
   asking: AuthorizationContext,
   bucket: BucketInfo,
   probe: Probe,
-): Promise<Pick<PublicGrant, "outcome" | "source">> {
+): Promise<Judgment> {
   if (asking.services.keyring.forAllRequests) return { outcome: "allowed", source: "server" };
-  const allows = (variant: BucketInfo) => allowsAnonymous(asking, variant, probe);
+  const anonymous = await judgeCaller({ ...asking, caller: { kind: "anonymous" } }, bucket, probe);
+  if (isInForce(anonymous)) return anonymous;
+  const signed = await judgeCaller({ ...asking, caller: STRANGER }, bucket, probe);
+  return isInForce(signed) ? { ...signed, needsCredentials: true } : anonymous;
+}
+
+async function judgeCaller(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  probe: Probe,
+): Promise<Judgment> {
+  const allows = (variant: BucketInfo) => allowsProbe(asking, variant, probe);
   const acl = OBJECT_ACL_ACTIONS.has(probe.action) ? "objectAcl" : "bucketAcl";
   const withoutPolicy = { ...bucket, policy: undefined };
   const byAcl = await allows(withoutPolicy);
@@ -212,25 +276,25 @@ async function judge(
   return { outcome: "blocked", source: await allows(withoutBlock(withoutPolicy)) ? acl : "policy" };
 }
 
-async function allowsAnonymous(
+async function allowsProbe(
   { request, ...asking }: AuthorizationContext,
   foundBucket: BucketInfo,
-  { action, key, versionId }: Probe,
+  probe: Probe,
 ): Promise<boolean> {
+  const { action, key, versionId } = probe;
   const query = action === "list" ? [{ name: "prefix", value: key }] : [];
   const effort = { left: LIMITS.policyStepsMax };
-  const anonymous: AuthorizationContext = {
+  const probing: AuthorizationContext = {
     ...asking,
-    // An ACL lets an anonymous client delete only keys that do not exist.
+    // An ACL lets its grantees delete only their own objects.
     foundBucket: action === "delete" ? { ...foundBucket, acl: "private" } : foundBucket,
-    caller: { kind: "anonymous" },
     request: { ...request, query, effort, headers: new Map() },
   };
-  const target = ["list", "share", "configure"].includes(action) ? {} : { key, versionId };
-  for (const name of ACTIONS[action]) {
+  const target = isOnObjects(probe) ? { key, versionId } : {};
+  for (const name of action === "other" ? [probe.name ?? ""] : ACTIONS[action]) {
     // With the need "read", the sample would be refused merely because it does not exist.
     const access = { need: "write", actions: [name], bucket: foundBucket.name, ...target } as const;
-    if (await isAllowed(anonymous, access)) return true;
+    if (await isAllowed(probing, access)) return true;
   }
   return false;
 }

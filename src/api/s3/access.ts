@@ -293,7 +293,7 @@ async function evaluateAccess(
 }
 
 /** Returns whether RestrictPublicBuckets is set and the bucket policy is public. */
-function isRestricted(bucket: BucketInfo): boolean {
+export function isRestricted(bucket: BucketInfo): boolean {
   if (bucket.policy === undefined || !findPublicAccess(bucket).restrictPublicBuckets) return false;
   const policy = findPolicy(bucket.policy, bucket.name);
   return policy !== undefined && isPublic(policy);

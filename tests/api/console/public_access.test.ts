@@ -3,6 +3,7 @@
 /** Compares the report on public access with real requests, for generated settings. */
 
 import { assert, assertEquals } from "@std/assert";
+import { makeUser, policy } from "../../support/clients/actions.ts";
 import { openTestServer } from "../../support/clients/s3_client.ts";
 import { firstSeeds, seedsToRun, USES_FIXED_SEEDS } from "../../support/random_work.ts";
 import { SeededRandom } from "../../support/seed.ts";
@@ -211,6 +212,52 @@ Deno.test("a resource whose wildcard covers the slash is not reported as private
     outcome: "allowed",
     source: "policy",
   }]);
+});
+
+Deno.test("a bucket is private only if strangers are granted no action at all", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  const stranger = await makeUser(server, "sam");
+  const anonymous = server.as("anonymous");
+  const acl = (name, value) => ({ headers: { [`x-amz-${name}`]: value } });
+  const everyone = 'uri="http://acs.amazonaws.com/groups/global/AllUsers"';
+  const open = (Action, more) => ({ Effect: "Allow", Principal: "*", Action, ...more });
+  const rules = (...statements) => ({ body: JSON.stringify(policy(...statements)) });
+  const uploads = open("s3:ListBucketMultipartUploads", { Resource: ARN });
+  const homes = open("s3:GetObject", { Resource: `${ARN}/\${aws:username}/*` });
+  // No sample key matches both patterns.
+  const narrowed = rules(
+    open("s3:GetObject", { Resource: `${ARN}/sam/*` }),
+    open("s3:GetObject", { Effect: "Deny", NotResource: `${ARN}/*.jpg` }),
+  );
+  const cases = [
+    ["?acl", acl("acl", "authenticated-read"), stranger.s3.bind(stranger), "", "list"],
+    [
+      "/sam/a.jpg?acl",
+      acl("acl", "authenticated-read"),
+      stranger.s3.bind(stranger),
+      "/sam/a.jpg",
+      "read",
+    ],
+    ["?policy", rules(homes), stranger.s3.bind(stranger), "/sam/a.jpg", "read"],
+    ["?acl", acl("grant-read-acp", everyone), anonymous, "?acl", "GetBucketAcl"],
+    ["?policy", rules(uploads), anonymous, "?uploads", "ListBucketMultipartUploads"],
+    ["?policy", narrowed, anonymous, "/sam/a.jpg", undefined],
+  ];
+  const report = async () =>
+    JSON.parse((await admin("GET", "/_zs3/public-access?bucket=site&objects=true")).text);
+  for (const [setting, message, client, path, expected] of cases) {
+    await admin("PUT", "/site");
+    await admin("PUT", "/site/sam/a.jpg", { body: "1" });
+    assertEquals((await report()).isPrivate, true);
+    assertEquals((await admin("PUT", `/site${setting}`, message)).code, undefined);
+    assertEquals((await client("GET", `/site${path}`)).status, 200, path);
+    const { isPrivate, grants: [grant] } = await report();
+    assertEquals([isPrivate, grant?.name ?? grant?.action], [false, expected]);
+    assertEquals(grant?.needsCredentials, client === anonymous ? undefined : true);
+    await admin("DELETE", "/site/sam/a.jpg");
+    await admin("DELETE", "/site");
+  }
 });
 
 Deno.test("only a caller who may read the policy gets the report", async () => {

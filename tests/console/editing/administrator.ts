@@ -3,6 +3,7 @@
 import { assertStringIncludes } from "@std/assert";
 import { administrator, endpointOf, TestUser } from "../../support/clients/actions.ts";
 import { ROOT, visit } from "../../support/clients/console_browsers.ts";
+import { adminClient } from "../../support/clients/minio_admin.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 
 export const STALE = "This was changed elsewhere in the meantime, so nothing was done.";
@@ -21,6 +22,7 @@ export async function openAdministrator(browser, program, label: string) {
     ...user,
     server,
     iam: administrator(endpoint, { ...ROOT, secretKey: ROOT.secretAccessKey }),
+    minio: adminClient(endpoint, { ...ROOT, secretKey: ROOT.secretAccessKey }),
     as: (keys) => new TestUser(endpoint, keys),
     /** Returns the status of a request without credentials. */
     anonymous: async (method, path) => (await new TestUser(endpoint).s3(method, path)).status,

@@ -63,6 +63,12 @@ export async function testExclusions(step, user): Promise<void> {
 export async function testInForce(step, user): Promise<void> {
   const { server, iam, page, press, fill, sees, seesDialogs, anonymous } = user;
 
+  const sharePanelObject = () =>
+    page.evaluate(() =>
+      [...document.querySelectorAll(".panel button")].find((it) => it.textContent === "Share")
+        .click()
+    );
+
   await step("an ACL makes a bucket public, until a block overrides it", async () => {
     await server.must("PUT", "/drop", "", { "x-amz-acl": "public-read-write" });
     await user.open("settings/drop", "Anyone can upload to drop/, because of the bucket's ACL.");
@@ -137,10 +143,7 @@ export async function testInForce(step, user): Promise<void> {
   await step("the link to a folder's marker is described as a link to the folder", async () => {
     await server.must("PUT", "/site/pub/", "");
     await user.open("objects/site/?key=pub/", "Metadata");
-    await page.evaluate(() =>
-      [...document.querySelectorAll(".panel button")].find((it) => it.textContent === "Share")
-        .click()
-    );
+    await sharePanelObject();
     await sees("Anyone with the link can read everything in site/pub/");
   });
 
@@ -150,9 +153,11 @@ export async function testInForce(step, user): Promise<void> {
       .concat("SessionToken").map((name) => textOf(issued, name));
     const session = JSON.stringify({ accessKeyId, secretAccessKey, sessionToken });
     await page.evaluate((it) => sessionStorage.setItem("zs3-session", it), session);
-    await user.open("objects/site/pub/", "sub/");
-    await press("More actions", "Share");
-    await sees("A link cannot outlast your session.");
+    await user.open("objects/site/pub/?key=pub/top", "Metadata");
+    await sharePanelObject();
+    await sees("Anyone with the link can read this object until");
+    const [, end] = /this object until (.*?)\. It ends/.exec(await user.text());
+    assert(Date.parse(end) <= Date.parse(textOf(issued, "Expiration")), end);
     await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
   });
 
@@ -236,6 +241,79 @@ export async function testInForce(step, user): Promise<void> {
     await press("Set");
     await sees("but that access key is inactive");
     await sees(`These access keys remain: ${other}.`);
+  });
+
+  await step(
+    "a user's dialog names the boundary, and the accounts that a key resumes",
+    async () => {
+      const account = { accessKeyId: "una-app", secretKey: SECRET_KEY };
+      const PermissionsBoundary = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess";
+      await iam.do("CreateUser", { UserName: "una", PermissionsBoundary });
+      await iam.do("CreateAccessKey", { UserName: "una", AccessKeyId: "una" });
+      const body = { targetUser: "una", accessKey: "una-app", secretKey: SECRET_KEY };
+      await user.minio("PUT add-service-account", body);
+      const works = async () => (await user.as(account).act("GetCallerIdentity")).status === 200;
+      await user.open("users", "una");
+      await press("una");
+      await sees(`The permissions boundary ${PermissionsBoundary} limits this user.`);
+      await press("Deactivate una");
+      await sees("Suspended");
+      const warning =
+        "These service accounts work again once una has an active access key: una-app.";
+      for (const action of ["Activate una", "Set password", "New access key"]) {
+        await press(action);
+        if (action === "Set password") {
+          for (const label of ["New password", "Repeat the password"]) {
+            await fill(label, SECRET_KEY);
+          }
+          await press("Set");
+        }
+        await sees(warning);
+        assertEquals(await works(), false);
+        await press(action === "New access key" ? "Continue" : "Cancel");
+        if (action === "Set password") await seesDialogs(2).then(() => press("Cancel"));
+        await seesDialogs(1);
+      }
+      await sees("Save the secret key now.");
+      assertEquals(await works(), true);
+    },
+  );
+
+  await step("a grant to all users and an exception for one prefix are named", async () => {
+    await server.must("PUT", "/club", "", { "x-amz-acl": "authenticated-read" });
+    await user.open("settings/club", "Any signed-in user can list club/, because of the bucket's");
+    const Condition = { StringNotEquals: { "s3:prefix": "" } };
+    const document = policy(grant("s3:ListBucket", "club", { Condition }));
+    await server.must("PUT", "/club?policy", JSON.stringify(document));
+    await server.must("PUT", "/club?acl", "", { "x-amz-acl": "private" });
+    await user.open("settings/club", "cannot list club/ with exactly this prefix.");
+    assertEquals(await anonymous("GET", "/club?prefix="), 403);
+  });
+
+  await step("a legal hold is named first, and metadata does not hide the type", async () => {
+    await server.must("PUT", "/held", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    const headers = {
+      "x-amz-object-lock-legal-hold": "ON",
+      "content-type": "text/plain",
+      "x-amz-meta-content-type": "letter",
+    };
+    for (const body of ["1", "2"]) await server.must("PUT", "/held/a", body, headers);
+    await user.open("objects/held/?key=a", "x-amz-meta-content-type");
+    await press("Permanently delete this version");
+    await sees("A legal hold prevents the deletion of this version.");
+    await press("Cancel", "Edit metadata");
+    assertEquals([await user.valueOf("Value 1"), await user.valueOf("Value 2")], [
+      "text/plain",
+      "letter",
+    ]);
+    await fill("Value 2", "memo");
+    await press("Save");
+    await seesDialogs(0);
+    const saved = (await server.must("HEAD", "/held/a")).headers;
+    assertEquals([saved.get("content-type"), saved.get("x-amz-meta-content-type")], [
+      "text/plain",
+      "memo",
+    ]);
   });
 
   await step("a lifecycle rule in a served folder counts by the server's date", async () => {

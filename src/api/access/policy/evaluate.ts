@@ -166,10 +166,12 @@ function withEscapedUser(facts: Facts): Facts {
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html#access-control-block-public-access-policy-status
  */
 export function isPublic({ statements }: Policy): boolean {
-  return statements.some(({ isAllow, principals, conditions }) => {
-    const isOpen = principals.isExcept || principals.of.some(({ kind }) => kind === "everybody");
-    return isAllow && isOpen && !conditions.some(isNarrow);
-  });
+  return statements.some((it) => isOpenGrant(it) && !it.conditions.some(isNarrow));
+}
+
+/** Returns whether a statement allows something to principals that it does not name. */
+export function isOpenGrant({ isAllow, principals }: Statement): boolean {
+  return isAllow && (principals.isExcept || principals.of.some(({ kind }) => kind === "everybody"));
 }
 
 const NARROW_FACTS = [

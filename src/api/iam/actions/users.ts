@@ -165,6 +165,7 @@ export const USER_ACTIONS = {
         listKeys(user, call).map((key) => ({
           ...describeKey(user, key, call.nowMs),
           ...describeUse(key, call),
+          ...!user.keys.includes(key) && describeAccount(user, key, call.nowMs),
         })),
       ),
     DeleteAccessKey(user, call) {
@@ -227,6 +228,12 @@ function describeKey(
     SecretAccessKey: secretKey,
     CreateDate: new Date(key.createdMs),
   };
+}
+
+/** `IsSuspended` means that the account resumes as soon as its user has an active access key. */
+function describeAccount(user: User, account: KeyOrAccount, nowMs: number): Result {
+  const waits = account.isSuspended === true || (account.isActive && isDisabled(user));
+  return { IsServiceAccount: true, IsSuspended: waits && nowMs < (account.expiresMs ?? Infinity) };
 }
 
 /**

@@ -85,7 +85,10 @@ function isOwnerOfObject(
   return caller.kind === "signed" && ownerOfObject(bucket, object) === accessKeyIdOf(caller);
 }
 
-function grantsInForce(bucket: AclQuestion["bucket"], grants: readonly Grant[]): readonly Grant[] {
+export function grantsInForce(
+  bucket: AclQuestion["bucket"],
+  grants: readonly Grant[],
+): readonly Grant[] {
   if (bucket.settings === undefined) return grants;
   if (bucket.settings.ownership === "BucketOwnerEnforced") return [];
   const { ignorePublicAcls } = findPublicAccess(bucket);

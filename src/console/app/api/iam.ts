@@ -1,10 +1,8 @@
 /** Manages IAM users, groups and access keys. */
 
 import { ALL_KEYS } from "../../../api/access/member_users.ts";
-import { client } from "./client.ts";
-import { call, deleteWithParts, list } from "./iam_call.ts";
-import { type Holder, removePolicies } from "./policies.ts";
-import { keyOf } from "./session.ts";
+import { call, list, WITH_PARTS } from "./iam_call.ts";
+import type { Holder } from "./policies.ts";
 import { childOf, textOf } from "./xml.ts";
 
 /** A user or a group. */
@@ -13,12 +11,17 @@ export interface Entity {
   readonly created: Date;
   /** Whether this is a group that `mc admin group disable` has turned off. */
   readonly isDisabled: boolean;
+  /** The ARN of a user's permissions boundary, or "". */
+  readonly boundary: string;
 }
 
 export interface AccessKey {
   readonly id: string;
   readonly created: Date;
   readonly isActive: boolean;
+  readonly isServiceAccount: boolean;
+  /** Whether this is a service account that resumes when its user has an active access key. */
+  readonly isSuspended: boolean;
   /** The times of the last request and of the last stored object, if they are known. */
   readonly lastUse: Date | undefined;
   readonly lastWrite: Date | undefined;
@@ -40,6 +43,7 @@ export async function listEntities(kind: "User" | "Group"): Promise<readonly Ent
     name: textOf(entity, `${kind}Name`),
     created: new Date(textOf(entity, "CreateDate")),
     isDisabled: textOf(entity, "IsDisabled") === "true",
+    boundary: textOf(childOf(entity, "PermissionsBoundary"), "PermissionsBoundaryArn"),
   })).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
@@ -47,26 +51,9 @@ export async function createEntity({ kind, name }: Holder): Promise<void> {
   await call(`Create${kind}`, { [`${kind}Name`]: name });
 }
 
-/** Deletes a user. IAM requires removing its access keys, policies and group memberships first. */
-export async function deleteUser(name: string): Promise<void> {
-  await deleteWithParts("DeleteUser", { UserName: name }, async () => {
-    const keys = await listKeys(name);
-    // Without its access key, the session could not finish the deletion.
-    if (keys.some(({ id }) => id === keyOf(client.session))) {
-      throw new Error(`You are signed in as ${name}. Sign in as another administrator first.`);
-    }
-    for (const { id } of keys) await deleteKey(name, id);
-    await removePolicies({ kind: "User", name });
-    for (const group of await listGroupsOf(name)) await setMember(group, name, false);
-  });
-}
-
-/** Deletes a group. IAM requires removing its members and policies first. */
-export async function deleteGroup(name: string): Promise<void> {
-  await deleteWithParts("DeleteGroup", { GroupName: name }, async () => {
-    for (const user of await listMembers(name)) await setMember(name, user, false);
-    await removePolicies({ kind: "Group", name });
-  });
+/** Deletes a user or a group with its access keys, policies and memberships. */
+export async function deleteEntity({ kind, name }: Holder): Promise<void> {
+  await call(`Delete${kind}`, { [`${kind}Name`]: name, ...WITH_PARTS });
 }
 
 export async function listGroupsOf(user: string): Promise<readonly string[]> {
@@ -103,9 +90,19 @@ export async function listKeys(user: string): Promise<readonly AccessKey[]> {
     id: textOf(key, "AccessKeyId"),
     created: new Date(textOf(key, "CreateDate")),
     isActive: textOf(key, "Status") === "Active",
+    isServiceAccount: textOf(key, "IsServiceAccount") === "true",
+    isSuspended: textOf(key, "IsSuspended") === "true",
     lastUse: findDate(textOf(key, "LastUsedDate")),
     lastWrite: findDate(textOf(key, "LastWriteDate")),
   }));
+}
+
+/** Returns a warning if a new or activated access key of the user resumes its service accounts. */
+export async function findResumed(user: string): Promise<readonly string[]> {
+  const ids = (await listKeys(user)).filter((key) => key.isSuspended).map(({ id }) => id);
+  return ids.length === 0 ? [] : [
+    `These service accounts work again once ${user} has an active access key: ${ids.join(", ")}.`,
+  ];
 }
 
 function findDate(text: string): Date | undefined {
@@ -122,8 +119,9 @@ export function parseNewKey(result: Element): NewAccessKey {
   return { id: textOf(key, "AccessKeyId"), secret: textOf(key, "SecretAccessKey") };
 }
 
-export async function switchKey(user: string, { id, isActive }: AccessKey): Promise<void> {
-  const Status = isActive ? "Inactive" : "Active";
+export async function switchKey(user: string, key: AccessKey): Promise<void> {
+  const { id, isActive, isSuspended } = key;
+  const Status = isActive || isSuspended ? "Inactive" : "Active";
   await call("UpdateAccessKey", { UserName: user, AccessKeyId: id, Status, ...ALL_KEYS });
 }
 

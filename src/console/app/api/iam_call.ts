@@ -1,7 +1,6 @@
 /** Calls the IAM API: https://docs.aws.amazon.com/IAM/latest/APIReference/ */
 
 import { type Client, client } from "./client.ts";
-import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
 
 export type Parameters = Readonly<Record<string, string>>;
@@ -21,23 +20,8 @@ export async function call(
   return childOf(root, `${action}Result`) ?? root;
 }
 
-/**
- * Calls an operation that deletes an entity. `removeParts` runs only once the server has answered
- * that the parts are in the way, so a caller who may not delete the entity removes nothing.
- */
-export async function deleteWithParts(
-  action: string,
-  parameters: Parameters,
-  removeParts: () => Promise<void>,
-): Promise<void> {
-  try {
-    await call(action, parameters);
-  } catch (error) {
-    if (!hasCode(error, "DeleteConflict")) throw error;
-    await removeParts();
-    await call(action, parameters);
-  }
-}
+/** The parameter with which the server deletes an entity and its parts, or else changes nothing. */
+export const WITH_PARTS = { WithParts: "" };
 
 /** Calls a list operation and collects the members of all its pages. */
 export async function list(

@@ -24,9 +24,14 @@ export function readPublicAccess(
   });
 }
 
-/** Returns whether some anonymous clients can use a grant. */
+/** Returns whether some anonymous clients or arbitrary users can use a grant. */
 export function isInForce({ outcome }: PublicGrant): boolean {
   return outcome === "allowed" || outcome === "conditional";
+}
+
+/** Returns whether every anonymous client can use a grant. */
+export function isForAnyone({ outcome, needsCredentials }: PublicGrant): boolean {
+  return outcome === "allowed" && !needsCredentials;
 }
 
 /**

@@ -1,5 +1,7 @@
 /** Reads and updates the metadata, tags and versions of an object. */
 
+import { listPairs } from "../forms/form.ts";
+import { METADATA_FORM } from "../forms/object_forms.ts";
 import { client, pathOf } from "./client.ts";
 import { decodeHeader } from "./header_text.ts";
 import { type VersionId, WITH_FILE_DATE } from "./objects.ts";
@@ -19,8 +21,10 @@ export interface ObjectDetails {
   readonly lock: string | undefined;
   /** The end of the retention, if its mode is GOVERNANCE. */
   readonly governedUntil: Date | undefined;
-  /** The user-defined metadata. */
-  readonly metadata: Readonly<Record<string, string>>;
+  /** The sentence about a legal hold or a compliance retention, which no user can bypass. */
+  readonly obstacle: string | undefined;
+  /** The content type and the user-defined metadata, under the names that their editor uses. */
+  readonly metadata: Pairs;
 }
 
 export type Pairs = readonly (readonly [name: string, value: string])[];
@@ -81,9 +85,12 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
   const lockMode = headers.get(LOCK_MODE);
   const retention = retainedUntil && `until ${retainedUntil.slice(0, 10)} (${lockMode})`;
   const metadata = [...headers].filter(([name]) => name.startsWith(METADATA))
-    .map(([name, value]) => [name.slice(METADATA.length), decodeHeader(value)]);
+    .map(([name, value]) => [name, decodeHeader(value)]);
+  const type = headers.get("content-type") ?? "";
+  const isRetained = lockMode === "COMPLIANCE" && Date.parse(retainedUntil ?? "") > Date.now();
+  const protector = isHeld ? "A legal hold" : isRetained && `A retention ${retention}`;
   return {
-    type: headers.get("content-type") ?? "",
+    type,
     sizeBytes: Number(headers.get("content-length")),
     ...datesOf(headers),
     etag: (headers.get("etag") ?? "").replaceAll('"', ""),
@@ -91,7 +98,10 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
     encryption: headers.get("x-amz-server-side-encryption") ?? undefined,
     lock: [retention, isHeld && "legal hold"].filter(Boolean).join(", ") || undefined,
     governedUntil: lockMode === "GOVERNANCE" ? new Date(retainedUntil ?? 0) : undefined,
-    metadata: Object.fromEntries(metadata),
+    obstacle: protector ? `${protector} prevents the deletion of this version.` : undefined,
+    metadata: listPairs(
+      METADATA_FORM.read({ ...Object.fromEntries(metadata), "content-type": type }),
+    ),
   };
 }
 

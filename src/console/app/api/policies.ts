@@ -1,7 +1,7 @@
 /** Manages IAM's managed and inline policies. */
 
 import type { Source } from "../parts/use_editor.ts";
-import { call, deleteWithParts, list, type Parameters } from "./iam_call.ts";
+import { call, list, type Parameters, WITH_PARTS } from "./iam_call.ts";
 import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
 
@@ -88,23 +88,16 @@ async function writePolicy(arn: string, document: string): Promise<void> {
   }
 }
 
-/** Deletes a policy. IAM requires detaching it and deleting its unused versions first. */
+/** Deletes a policy. The server also detaches it, and deletes its versions. */
 export async function deletePolicy(arn: string): Promise<void> {
-  // Removing a boundary would widen a user's permissions, so this check precedes every change.
+  // The server refuses this too, but does not name the holder.
   const [bounded] = await listHolders(arn, "PermissionsBoundary");
   if (bounded !== undefined) {
     throw new Error(
       `This policy is the permissions boundary of ${bounded.name}. Remove that boundary first.`,
     );
   }
-  await deleteWithParts("DeletePolicy", { PolicyArn: arn }, async () => {
-    for (const VersionId of await listUnusedVersions(arn)) {
-      await call("DeletePolicyVersion", { PolicyArn: arn, VersionId });
-    }
-    for (const holder of await listHolders(arn)) {
-      await setAttached(holder, arn, false);
-    }
-  });
+  await call("DeletePolicy", { PolicyArn: arn, ...WITH_PARTS });
 }
 
 /** Returns the entities that use a policy in the given way. */
@@ -156,16 +149,6 @@ async function writeInlinePolicy(
   const parameters = { ...parametersOf(holder), PolicyName: name };
   if (document === undefined) await call(`Delete${holder.kind}Policy`, parameters);
   else await call(`Put${holder.kind}Policy`, { ...parameters, PolicyDocument: document });
-}
-
-/** Detaches an entity's managed policies, and deletes its inline policies. */
-export async function removePolicies(holder: Holder): Promise<void> {
-  for (const arn of await listAttached(holder)) {
-    await setAttached(holder, arn, false);
-  }
-  for (const name of await listInlineNames(holder)) {
-    await writeInlinePolicy(holder, name, undefined);
-  }
 }
 
 async function listInlineNames(holder: Holder): Promise<readonly string[]> {

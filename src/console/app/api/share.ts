@@ -16,11 +16,14 @@ const PRESIGNED_SECONDS_MAX = 604_800;
 /** Returns a link to an object, or to a folder if `path` is "" or ends in a slash. */
 export async function share(bucket: string, path: string, seconds: number): Promise<Link> {
   const isFolder = path === "" || path.endsWith("/");
-  if (isFolder || seconds > PRESIGNED_SECONDS_MAX) {
+  const { sessionToken, signIn, signOn } = client.session;
+  // Only the server knows when typed temporary credentials end, and the link with them.
+  const hasUnknownEnd = sessionToken !== undefined && (signIn ?? signOn) === undefined;
+  if (isFolder || hasUnknownEnd || seconds > PRESIGNED_SECONDS_MAX) {
     const response = await client.command("share", { bucket, path, seconds });
     const created: CreatedLink = await response.json();
     return { url: SERVER.url + created.path, end: new Date(created.expires) };
   }
-  const endMs = Math.min(Date.now() + 1000 * seconds, client.session.signOn?.expiresMs ?? Infinity);
+  const endMs = Math.min(Date.now() + 1000 * seconds, signOn?.expiresMs ?? Infinity);
   return { url: await shareObject(bucket, path, seconds), end: new Date(endMs) };
 }

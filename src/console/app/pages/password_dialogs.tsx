@@ -41,11 +41,13 @@ export function ChangePasswordDialog(
 }
 
 export function SetPasswordDialog(
-  { user, onSet }: { readonly user: string; readonly onSet: () => void },
+  { user, guard, onSet }: { user: string; guard: () => Promise<void>; onSet: () => void },
 ) {
   const password = useNewPassword();
   const submit = async () => {
-    const { accessKey, isActive, otherKeys } = await setPassword(user, password.require(user));
+    const chosen = password.require(user);
+    await guard();
+    const { accessKey, isActive, otherKeys } = await setPassword(user, chosen);
     const done = `Set the password for the user name ${accessKey}`;
     if (isActive) notify(done);
     else warn(`${done}, but that access key is inactive. Activate it to let the user sign in.`);
@@ -57,8 +59,8 @@ export function SetPasswordDialog(
       {password.fields}
       <UserName name={user} />
       <p class="hint">
-        Devices that signed in with the old password are signed out. Devices and apps that use
-        another access key of this user keep their access until you deactivate that key.
+        Devices that signed in with the old password are signed out, and their shared links end.
+        Devices and apps that use another access key of this user keep their access.
       </p>
     </Dialog>
   );

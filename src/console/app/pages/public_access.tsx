@@ -1,4 +1,4 @@
-/** Presents the server's report on what anonymous clients can do. */
+/** Presents the server's report on what anonymous clients and arbitrary users can do. */
 
 import {
   isInForce,
@@ -36,13 +36,13 @@ interface ReportProps {
   readonly report: PublicAccessReport;
 }
 
-export function PublicAccess({ bucket, report: { grants, isComplete } }: ReportProps) {
-  const isPublic = grants.some(isInForce);
+export function PublicAccess({ bucket, report }: ReportProps) {
+  const { grants, isComplete, isPrivate } = report;
   return (
     <div class="public-access">
-      {isPublic
+      {grants.some(isInForce)
         ? <span class="badge">Public</span>
-        : <p>{isComplete ? "Private" : "No public access was found"}</p>}
+        : <p>{isPrivate ? "Private" : "No public access was found"}</p>}
       <ul>{describeGrants(bucket, grants).map((text) => <li key={text}>{text}</li>)}</ul>
       {!isComplete && <p class="hint">The ACLs of some objects were not checked.</p>}
     </div>
@@ -58,12 +58,15 @@ export function CurrentAccess(props: { bucket: string; prefix: string; policy: u
 }
 
 function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {
-  return grants.map(({ action, pattern, outcome, source }) => {
-    const what = `${VERBS[action]} ${pathOfGrant(bucket, pattern)}`;
+  return grants.map(({ action, name, pattern, outcome, source, needsCredentials }) => {
+    const verb = action === "other" ? `use s3:${name} on` : VERBS[action];
+    const exact = action === "list" && !/[*?]/.test(pattern) ? " with exactly this prefix" : "";
+    const what = `${verb} ${pathOfGrant(bucket, pattern)}${exact}`;
+    const who = needsCredentials ? "Any signed-in user" : "Anyone";
     const by = SOURCES[source];
     return {
-      allowed: `Anyone can ${what}, because of ${by}.`,
-      conditional: `Anyone who meets the policy's conditions can ${what}, because of ${by}.`,
+      allowed: `${who} can ${what}, because of ${by}.`,
+      conditional: `${who} who meets the policy's conditions can ${what}, because of ${by}.`,
       blocked: `The public access block overrides ${by}, which would let anyone ${what}.`,
       refused: `The bucket policy makes an exception: anonymous clients cannot ${what}.`,
     }[outcome];

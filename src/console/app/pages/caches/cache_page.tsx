@@ -20,36 +20,28 @@ import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 
 const PERIOD_SECONDS_MIN = 3600;
 
-const CLEAR_TEXTS = {
-  clear: {
-    verb: "Clear",
-    effect: "All entries are deleted. The tokens keep working.",
-  },
-  remove: {
-    verb: "Remove",
-    effect: "All entries and both access keys are deleted, and the tokens stop working. " +
-      "The bucket is deleted too, unless it is a served folder or has locked entries.",
-  },
+const EFFECTS = {
+  Clear: "All entries are deleted, except locked ones. The tokens keep working.",
+  Remove: "All entries and both access keys are deleted, and the tokens stop working. " +
+    "The bucket is deleted too, unless it is a served folder or has locked entries.",
 };
 
 export function CachePage({ bucket }: { readonly bucket: string }) {
-  const header = (_: unknown, reload: () => void) => {
-    const dialog = (action: "clear" | "remove") => (
-      <ClearDialog {...{ bucket, action }} onChange={reload} />
-    );
-    return (
-      <>
-        <h1>{bucket}</h1>
-        <div class="buttons">
-          <a class="button plain" href={linkTo({ page: "objects", bucket, prefix: "" })}>
-            <Icon name="folder" />Entries
-          </a>
-          <DialogButton icon="refresh" dialog={dialog("clear")}>Clear</DialogButton>
-          <DialogButton kind="danger" icon="trash" dialog={dialog("remove")}>Remove</DialogButton>
-        </div>
-      </>
-    );
-  };
+  const removal = <ClearDialog verb="Remove" bucket={bucket} />;
+  const header = (reload: () => void) => (
+    <>
+      <h1>{bucket}</h1>
+      <div class="buttons">
+        <a class="button plain" href={linkTo({ page: "objects", bucket, prefix: "" })}>
+          <Icon name="folder" />Entries
+        </a>
+        <DialogButton icon="refresh" dialog={<ClearDialog verb="Clear" {...{ bucket, reload }} />}>
+          Clear
+        </DialogButton>
+        <DialogButton kind="danger" icon="trash" dialog={removal}>Remove</DialogButton>
+      </div>
+    </>
+  );
   return (
     <CacheReport {...{ bucket, header }}>
       {({ caches: [cache] }) =>
@@ -148,46 +140,36 @@ function CurlExample({ bucket }: { readonly bucket: string }) {
 
 interface ClearProps {
   readonly bucket: string;
-  readonly action: "clear" | "remove";
-  readonly onChange: () => void;
+  readonly verb: keyof typeof EFFECTS;
+  readonly reload?: () => void;
 }
 
 type Batch = ClearedBatch & Partial<RemovedBatch>;
 
 /** Confirms clearing or removing a cache, and shows the progress. */
-function ClearDialog({ bucket, action, onChange }: ClearProps) {
-  const { verb, effect } = CLEAR_TEXTS[action];
+function ClearDialog({ bucket, verb, reload }: ClearProps) {
   const read = () => readConsequences({ action: "clearCache", bucket });
   const { state, error, confirm } = useShown(read, 0, ({ approval }) => approval);
   const submit = async ({ signal, report }: Task) => {
     await confirm();
-    let batch: Batch | undefined;
-    let objects = 0;
-    let bytes = 0;
-    let locked = 0;
-    let text = "";
-    const warnings: string[] = [];
+    const batches: Batch[] = [];
+    const sum = (of: "objects" | "bytes" | "locked") => batches.reduce((n, it) => n + it[of], 0);
+    const total = () =>
+      `Deleted ${counted(sum("objects"), "object")} (${formatBytes(sum("bytes"))}).`;
     do {
       signal.throwIfAborted();
-      const response = await client.command(`caches/${action}`, {
-        name: bucket,
-        after: batch?.next,
-      });
-      batch = await response.json() as Batch;
-      objects += batch.objects;
-      bytes += batch.bytes;
-      locked += batch.locked;
-      warnings.push(...batch.warnings ?? []);
-      text = `Deleted ${counted(objects, "object")} (${formatBytes(bytes)}).`;
-      report({ text });
-    } while (batch.next !== undefined);
+      const fields = { name: bucket, after: batches.at(-1)?.next };
+      batches.push(await (await client.command(`caches/${verb.toLowerCase()}`, fields)).json());
+      report({ text: total() });
+    } while (batches.at(-1)?.next !== undefined);
     const problems = [
-      ...(locked > 0 ? [`Object Lock protects ${counted(locked, "object")}.`] : []),
-      ...(action === "remove" && !batch.isBucketDeleted ? ["No bucket was deleted."] : []),
+      ...(sum("locked") > 0 ? [`Object Lock protects ${counted(sum("locked"), "object")}.`] : []),
+      ...(verb === "Remove" && !batches.at(-1)?.isBucketDeleted ? ["No bucket was deleted."] : []),
     ];
-    if (problems.length > 0) throw new Error([text, ...problems, ...warnings].join(" "));
-    notify([text, ...warnings].join(" "));
-    if (action === "remove") goTo({ page: "caches" });
+    const text = [total(), ...problems, ...batches.flatMap((it) => it.warnings ?? [])].join(" ");
+    if (problems.length > 0) throw new Error(text);
+    notify(text);
+    if (verb === "Remove") goTo({ page: "caches" });
   };
   return (
     <TaskDialog
@@ -195,9 +177,9 @@ function ClearDialog({ bucket, action, onChange }: ClearProps) {
       action={`${verb} cache`}
       isDanger
       isDisabled={state === undefined}
-      onSubmit={(task) => submit(task).finally(action === "clear" ? onChange : undefined)}
+      onSubmit={(task) => submit(task).finally(reload)}
     >
-      <p>{effect}</p>
+      <p>{EFFECTS[verb]}</p>
       <Warnings texts={state?.effects} />
       <Fault error={error} />
     </TaskDialog>

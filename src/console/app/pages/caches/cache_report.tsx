@@ -17,7 +17,7 @@ const EVERY_MS = 5_000;
 interface CacheReportProps {
   /** The cache to report. Without one, all caches are reported. */
   readonly bucket?: string;
-  readonly header: (report: CacheStatsReport, reload: () => void) => ComponentChildren;
+  readonly header: (reload: () => void) => ComponentChildren;
   readonly children: (report: CacheStatsReport) => ComponentChildren;
 }
 
@@ -37,7 +37,7 @@ export function CacheReport({ bucket, header, children }: CacheReportProps) {
   const isPartial = report.nodes !== undefined && report.nodes.counted < report.nodes.total;
   return (
     <>
-      <header class="page-head">{header(report, reload)}</header>
+      <header class="page-head">{header(reload)}</header>
       <div class="status-page caches">
         <OutOfDate error={error} />
         <p class={isPartial ? "health bad" : "hint"}>{withLocalTimes(report.scope)}</p>

@@ -29,7 +29,7 @@ const COLUMNS = {
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 
 export function CachesPage() {
-  const header = (_: unknown, reload: () => void) => (
+  const header = (reload: () => void) => (
     <>
       <h1>Caches</h1>
       <DialogButton kind="main" icon="plus" dialog={<CreateCacheDialog onCreated={reload} />}>

@@ -9,7 +9,7 @@ import {
   renameObject,
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
-import { findVersionLoss, isInForce, readPublicAccess } from "../../api/in_force.ts";
+import { findVersionLoss, isForAnyone, isInForce, readPublicAccess } from "../../api/in_force.ts";
 import { grantHeaders, lockHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
@@ -222,7 +222,7 @@ async function findPublicWarnings(
     `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
       "able to read it.",
     to.length === 0 && mayBePublic &&
-    `The destination may be public: the policy of ${targets.bucket} allows anonymous reads under ` +
+    `The destination may be public: the policy of ${targets.bucket} allows public reads under ` +
       "a condition or for a pattern of names.",
     left.length > 0 &&
     `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
@@ -258,12 +258,10 @@ async function findMergeWarnings(
 async function findPublicPaths({ bucket, keys }: BucketKeys) {
   const report = await readPublicAccess(bucket, "", false).catch(ignoreUnavailable);
   const grants = (report?.grants ?? []).filter((it) => it.action === "read" && isInForce(it))
-    .map(({ pattern, outcome }) => {
-      const [start = ""] = pattern.split(/(?<!\$\{)[*?]|\$\{(?![*?$]\})/);
-      return {
-        start: pathOfGrant(bucket, start),
-        isFolder: outcome === "allowed" && pattern === `${start}*`,
-      };
+    .map((grant) => {
+      const [start = ""] = grant.pattern.split(/(?<!\$\{)[*?]|\$\{(?![*?$]\})/);
+      const isFolder = isForAnyone(grant) && grant.pattern === `${start}*`;
+      return { start: pathOfGrant(bucket, start), isFolder };
     })
     .filter(({ start }) => keys.some((key) => `${bucket}/${key}`.startsWith(start)));
   const folders = grants.filter(({ isFolder }) => isFolder).map(({ start }) => start);

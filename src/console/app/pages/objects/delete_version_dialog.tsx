@@ -41,6 +41,7 @@ export function DeleteVersionDialog({ bucket, may, version, name, onChange }: De
         {isReplaceable && details ? `Written ${formatMinute(details.modified)}` : name}. This cannot
         be undone.
       </p>
+      {details?.obstacle && <p class="warning">{details.obstacle}</p>}
       {isGoverned && (
         <p class="warning">
           Governance retention protects this version until {formatDateTime(until)}.

@@ -37,13 +37,12 @@ function Section({ pairs, isEditable, ...dialog }: PairsProps) {
 export function PairsSections(props: ObjectProps & { readonly details: ObjectDetails }) {
   const { bucket, objectKey, may, details, revision, onChange } = props;
   const { value: tags, reload } = useLoad(() => readTags(bucket, objectKey), [objectKey], revision);
-  const pairs: Pairs = [["content-type", details.type], ...Object.entries(details.metadata)];
   const object = { bucket, objectKey };
   return (
     <>
       <Section
         title="Metadata"
-        pairs={pairs}
+        pairs={details.metadata}
         isEditable={may.write}
         {...object}
         onSaved={onChange}

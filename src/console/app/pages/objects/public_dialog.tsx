@@ -1,7 +1,7 @@
 /** The dialog that shows a folder's public access, and adds or removes its policy statements. */
 
 import { bucketPolicySource } from "../../api/documents.ts";
-import { readPublicAccess } from "../../api/in_force.ts";
+import { isForAnyone, readPublicAccess } from "../../api/in_force.ts";
 import { SERVER } from "../../api/server.ts";
 import { folderAccessForm } from "../../forms/policy_forms.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
@@ -25,8 +25,8 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
   const tell = async () => {
     if (isRemoval) return await warnIfPublic(bucket, prefix) || notify("Public access removed");
     const { grants } = await readPublicAccess(bucket, prefix, false);
-    const reads = grants.filter(({ action }) => action === "read");
-    if (reads.length === 1 && reads[0]?.outcome === "allowed") notify("The folder is public");
+    const [read, exception] = grants.filter(({ action }) => action === "read");
+    if (read && isForAnyone(read) && !exception) notify("The folder is public");
     else warn("The policy was saved, but a Deny statement or the public access block limits it.");
   };
   return (

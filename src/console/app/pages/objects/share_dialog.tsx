@@ -1,6 +1,5 @@
 /** A dialog that creates a time-limited link to an object or a folder. */
 
-import { client } from "../../api/client.ts";
 import { folderOf } from "../../api/objects.ts";
 import { share } from "../../api/share.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
@@ -26,9 +25,6 @@ export function ShareDialog({ bucket, path }: { readonly bucket: string; readonl
     : "this object";
   const [seconds, secondsField] = useField("86400");
   const { value: link, error } = useLoad(() => share(bucket, path, Number(seconds)), [seconds]);
-  const limit = client.session.sessionToken && !client.session.signIn
-    ? "A link cannot outlast your session."
-    : "The link expires early if your password changes or your access key is deleted.";
   return (
     <Dialog title="Share a link">
       <Choice label="Expires after" {...secondsField} options={TIMES} />
@@ -36,7 +32,9 @@ export function ShareDialog({ bucket, path }: { readonly bucket: string; readonl
       <CopyText label="Link" text={link?.url ?? ""} />
       {link && (
         <p class="hint">
-          Anyone with the link can read {subject} until {formatDateTime(link.end)}. {limit}
+          Anyone with the link can read {subject} until{" "}
+          {formatDateTime(link.end)}. It ends earlier if your password changes or you lose your own
+          access.
         </p>
       )}
     </Dialog>

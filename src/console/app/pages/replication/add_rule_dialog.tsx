@@ -87,7 +87,7 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     >
       {isWhole && (
         <p>
-          Every present and future bucket is copied, with its versions and settings, and so are the
+          Present and future buckets are copied, with their versions and settings, and so are the
           users. For a restore, keep the target's credentials {encrypts
             ? "and the recovery key somewhere else."
             : "and the administrator's credentials somewhere else, and also the master key if any object is encrypted."}

@@ -28,7 +28,7 @@ const BLOCKS = Object.entries({
 
 export const ACCESS: SettingKind = {
   title: "Public access",
-  hint: "What clients can do without credentials, according to the policy, the ACLs and the block.",
+  hint: "What the policy, the ACLs and the block allow to anonymous clients and to all users.",
   load: async (bucket) => (
     <PublicAccess bucket={bucket} report={await readPublicAccess(bucket, "", true)} />
   ),

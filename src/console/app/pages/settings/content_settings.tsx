@@ -66,7 +66,7 @@ function findHarshChange(old: Tree, edited: Tree): string | undefined {
 export const ENCRYPTION = formSetting({
   name: "encryption",
   title: "Encryption",
-  hint: "Objects are unreadable on the disk without the server's master key.",
+  hint: "Encrypted objects are unreadable on the disk without the server's master key.",
   form: ENCRYPTION_FORM,
   describe(root) {
     const { algorithm } = ENCRYPTION_FORM.read(root);

@@ -27,19 +27,21 @@ const INLINE_NAME = "console";
 
 const DISABLED = "This group is disabled, so all requests of its members are denied.";
 
-export function UserDialog({ name }: iam.Entity) {
+export function UserDialog({ name, boundary }: iam.Entity) {
+  const holder = { kind: "User", name } as const;
   return (
     <DetailsDialog name={name}>
+      {boundary && <p class="warning">The permissions boundary {boundary} limits this user.</p>}
       <KeyList user={name} />
-      <Folders holder={{ kind: "User", name }} />
+      <Folders holder={holder} />
       <Checklist
         title="Groups"
         loadOptions={listGroups}
         loadChecked={() => iam.listGroupsOf(name)}
         onChange={(group, isOn) => iam.setMember(group, name, isOn)}
       />
-      <Policies holder={{ kind: "User", name }} />
-      <DeleteSection noun="user" name={name} remove={() => iam.deleteUser(name)}>
+      <Policies holder={holder} />
+      <DeleteSection noun="user" name={name} remove={() => iam.deleteEntity(holder)}>
         All of the user's access keys stop working immediately. This cannot be undone.
       </DeleteSection>
     </DetailsDialog>
@@ -66,8 +68,12 @@ export function GroupDialog({ name, isDisabled }: iam.Entity) {
         onChange={(user, isOn) => iam.setMember(name, user, isOn)}
       />
       <Policies holder={{ kind: "Group", name }} />
-      <DeleteSection noun="group" name={name} remove={() => iam.deleteGroup(name)}>
-        The group's policies will no longer apply to its members. The users are not deleted.
+      <DeleteSection
+        noun="group"
+        name={name}
+        remove={() => iam.deleteEntity({ kind: "Group", name })}
+      >
+        The group's Allow and Deny statements will no longer apply. Its users are not deleted.
         {isDisabled && " They regain their other permissions."}
       </DeleteSection>
     </DetailsDialog>

@@ -9,8 +9,11 @@ import { CopyText } from "../../parts/copy_text.tsx";
 import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import { formatDate, formatMinute } from "../../parts/format.ts";
 import { Fault } from "../../parts/states.tsx";
+import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { SetPasswordDialog } from "../password_dialogs.tsx";
+
+const SUSPENSION = "Service accounts are suspended while all other access keys are inactive.";
 
 export interface KeyListProps {
   readonly user: string;
@@ -21,9 +24,15 @@ export interface KeyListProps {
 export function KeyList({ user, isScreen = false }: KeyListProps) {
   const [newKey, setNewKey] = useState<iam.NewAccessKey>();
   const { value: keys, error, reload } = useLoad(() => iam.listKeys(user), [user]);
-  const create = async () => {
-    setNewKey(await iam.createKey(user));
-    reload();
+  const [question, confirm] = useConfirmation("Service accounts can resume", "Continue");
+  const guard = async () => {
+    const warnings = await iam.findResumed(user);
+    if (warnings.length > 0 && !await confirm(warnings)) throw new Error("Nothing was changed.");
+  };
+  const create = () => guard().then(() => iam.createKey(user)).then(setNewKey).then(reload);
+  const toggle = async (key: iam.AccessKey) => {
+    if (!key.isActive && !key.isServiceAccount) await guard();
+    await iam.switchKey(user, key).then(reload);
   };
   const remove = async (id: string) => {
     await iam.deleteKey(user, id);
@@ -31,46 +40,44 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
     setNewKey((shown) => shown?.id === id ? undefined : shown);
     reload();
   };
+  const password = <SetPasswordDialog {...{ user, guard }} onSet={reload} />;
   const Heading = isScreen ? "h2" : "h3";
   return (
     <section aria-busy={keys === undefined && error === undefined}>
       <header class="section-head">
         <Heading>{isScreen ? user : "Access keys"}</Heading>
         <span class="buttons">
-          {!isScreen && (
-            <DialogButton icon="lock" dialog={<SetPasswordDialog user={user} onSet={reload} />}>
-              Set password
-            </DialogButton>
-          )}
+          {!isScreen && <DialogButton icon="lock" dialog={password}>Set password</DialogButton>}
           <Button icon="plus" onPress={create}>New access key</Button>
         </span>
       </header>
+      {question}
       {newKey && <NewKey {...newKey} />}
       <Fault error={error} />
       {keys?.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
+      {keys?.some((key) => key.isServiceAccount) && <p class="hint">{SUSPENSION}</p>}
       <ul class="rules keys">
         {keys?.map((key) => {
-          const { id, created, isActive, lastUse, lastWrite } = key;
+          const { id, created, isActive, isSuspended, lastUse, lastWrite } = key;
           const isInUse = id === keyOf(client.session);
           return (
             <li key={id}>
               <span>
                 <code>{id}</code> <small class="hint">created {formatDate(created)}</small>{" "}
                 {isInUse && <span class="badge">This session</span>}
-                {!isActive && <span class="badge">Inactive</span>}
+                {!isActive && <span class="badge">{isSuspended ? "Suspended" : "Inactive"}</span>}
                 <br />
                 <small class="hint">
+                  {key.isServiceAccount && "Service account · "}
                   Last use: {formatUse(lastUse)} · Last write: {formatUse(lastWrite)}
                 </small>
               </span>
               <span class="buttons">
                 {/* Users who deactivated their own session's key could not activate it again. */}
                 {!isInUse && (
-                  <Button
-                    kind="quiet"
-                    onPress={() => iam.switchKey(user, key).then(reload)}
-                  >
-                    {isActive ? "Deactivate" : "Activate"} <span class="unseen">{id}</span>
+                  <Button kind="quiet" onPress={() => toggle(key)}>
+                    {isActive || isSuspended ? "Deactivate" : "Activate"}
+                    <span class="unseen">{` ${id}`}</span>
                   </Button>
                 )}
                 <ConfirmButton
