@@ -15,7 +15,8 @@ async function openRichServer() {
   const PolicyDocument = policy(allow("iam:*"));
   const ida = await makeUser(server, "ida", allow("s3:ListBucket"));
   const created = await admin.do("CreatePolicy", { PolicyName: "all", PolicyDocument });
-  const [user, group] = [{ UserName: "ida" }, { GroupName: "staff" }];
+  const user = { UserName: "ida" };
+  const group = { GroupName: "staff" };
   const managed = { PolicyArn: textOf(created, "Arn") };
   await admin.do("CreatePolicyVersion", { ...managed, PolicyDocument });
   await admin.do("CreateGroup", group);
