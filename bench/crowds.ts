@@ -7,11 +7,11 @@
 import { MiB } from "../src/base/limits.ts";
 import { limitMemory } from "./crowds/cgroup.ts";
 import { type Crowd, LOADS, prepare } from "./crowds/loads.ts";
-import { BUILD_FLAGS } from "./harness/builds.ts";
+import { type Build, BUILD_FLAGS } from "./harness/builds.ts";
 import { clientOf } from "./harness/client.ts";
 import { requireProgram } from "./harness/peers.ts";
-import { medianOf, type Results } from "./harness/results.ts";
-import type { Benchmark } from "./harness/run.ts";
+import { medianOf, type Results, type Sample } from "./harness/results.ts";
+import type { Benchmark, Run } from "./harness/run.ts";
 import { BUCKET, startCluster, startZs3 } from "./harness/subject.ts";
 import { caption, markdownTable } from "./harness/tables.ts";
 import { memoryMb, resetPeakMemory } from "./harness/usage.ts";
@@ -36,40 +36,72 @@ export const benchmark: Benchmark = {
     servers: SERVERS.map(({ name }) => name).join(),
     rounds: 1,
     cgroup: "",
+    warm: false,
   },
   pages: { "bench/README.md": [caption, peakTable] },
   async measure(run): Promise<void> {
     const s5cmd = await requireProgram("s5cmd");
     const wanted = run.flags.string("servers").split(",");
     for (const server of SERVERS.filter(({ name }) => wanted.includes(name))) {
-      await run.interleave(run.builds, async (build, dir) => {
-        using limit = limitMemory(run.flags.string("cgroup"), server.limitMib * MiB);
-        const arenas = server.flags === SMALL ? ["env", "MALLOC_ARENA_MAX=1"] : [];
-        const words = [...limit.words, ...arenas, ...build.command, ...server.flags];
-        await using subject = server.start === "cluster"
-          ? await startCluster(words, dir)
-          : await startZs3(server.name, words, dir);
-        await subject.makeBucket();
-        if (server.start === "encrypted") {
-          await clientOf(subject)("PUT", `/${BUCKET}?encryption`, ENCRYPTION);
-        }
-        const crowd: Crowd = { subject, s5cmd, dir };
-        await prepare(crowd);
-        for (const load of run.flags.select(LOADS)) {
-          subject.pids.forEach(resetPeakMemory);
-          const startMs = performance.now();
-          const startCpuMs = subject.cpuMs();
-          await load.run(crowd);
-          run.report(build.name, `${server.name}: ${load.name}`, {
-            peakMb: Math.max(...subject.pids.map((pid) => memoryMb(pid, "VmHWM"))),
-            seconds: (performance.now() - startMs) / 1000,
-            cpuSeconds: (subject.cpuMs() - startCpuMs) / 1000,
-          });
+      const start = (build: Build, stack: AsyncDisposableStack): Promise<Crowd> =>
+        startCrowd(run, server, build, s5cmd, stack);
+      await using running = new AsyncDisposableStack();
+      const warm = new Map<Build, Crowd>();
+      if (run.flags.isOn("warm")) {
+        for (const build of run.builds) warm.set(build, await start(build, running));
+      }
+      await run.rounds(run.builds, async (ordered) => {
+        for (const build of ordered) {
+          await using stack = new AsyncDisposableStack();
+          const crowd = warm.get(build) ?? await start(build, stack);
+          for (const load of run.flags.select(LOADS)) {
+            const sample = await measureLoad(crowd, load.run);
+            run.report(build.name, `${server.name}: ${load.name}`, sample);
+          }
         }
       });
     }
   },
 };
+
+/** Starts a prepared server, which runs until `stack` is disposed. */
+async function startCrowd(
+  run: Run,
+  server: typeof SERVERS[number],
+  build: Build,
+  s5cmd: Crowd["s5cmd"],
+  stack: AsyncDisposableStack,
+): Promise<Crowd> {
+  const dir = await run.makeDir(stack);
+  const limit = stack.use(limitMemory(run.flags.string("cgroup"), server.limitMib * MiB));
+  const arenas = server.flags === SMALL ? ["env", "MALLOC_ARENA_MAX=1"] : [];
+  const words = [...limit.words, ...arenas, ...build.command, ...server.flags];
+  const subject = stack.use(
+    server.start === "cluster"
+      ? await startCluster(words, dir)
+      : await startZs3(server.name, words, dir),
+  );
+  await subject.makeBucket();
+  if (server.start === "encrypted") {
+    await clientOf(subject)("PUT", `/${BUCKET}?encryption`, ENCRYPTION);
+  }
+  const crowd = { subject, s5cmd, dir };
+  await prepare(crowd);
+  return crowd;
+}
+
+async function measureLoad(crowd: Crowd, load: (crowd: Crowd) => Promise<void>): Promise<Sample> {
+  const { subject } = crowd;
+  subject.pids.forEach(resetPeakMemory);
+  const startMs = performance.now();
+  const startCpuMs = subject.cpuMs();
+  await load(crowd);
+  return {
+    peakMb: Math.max(...subject.pids.map((pid) => memoryMb(pid, "VmHWM"))),
+    seconds: (performance.now() - startMs) / 1000,
+    cpuSeconds: (subject.cpuMs() - startCpuMs) / 1000,
+  };
+}
 
 function peakTable(results: Results): string {
   const peakOf = (server: string, load: string): string =>

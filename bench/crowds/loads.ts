@@ -50,7 +50,7 @@ export async function prepare({ subject }: Crowd): Promise<void> {
 }
 
 async function uploadFiles(crowd: Crowd): Promise<void> {
-  Deno.mkdirSync(`${crowd.dir}/in`);
+  Deno.mkdirSync(`${crowd.dir}/in`, { recursive: true });
   for (const index of range(FILES)) {
     // No two files share a block, which a cluster would store only once.
     Deno.writeFileSync(`${crowd.dir}/in/${index}`, LARGE.subarray(index, index + FILE_BYTES));
