@@ -9,11 +9,14 @@ export class MainThreadNeeded extends Error {
   }
 }
 
-/** A shared instance, because capturing a stack trace for each throw is slow. */
-const NEEDED = new MainThreadNeeded();
+/**
+ * A shared instance, because capturing a stack trace for each throw is slow. It is created on first
+ * use, because an error at the top level makes V8 parse the whole bundle again.
+ */
+let needed: MainThreadNeeded | undefined;
 
 export function needMainThread(): never {
-  throw NEEDED;
+  throw needed ??= new MainThreadNeeded();
 }
 
 /** `await` probes every value for `then`. */

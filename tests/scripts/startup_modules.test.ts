@@ -30,3 +30,21 @@ Deno.test("a single server starts without the code of copies, restores, imports 
   assert(files.includes("src/standalone/file_store.ts"));
   assertEquals(files.filter((file) => LOADED_ON_DEMAND.some((it) => file.startsWith(it))), []);
 });
+
+Deno.test("loading the program creates no error, for which V8 would parse the bundle again", async () => {
+  const original = Error;
+  const created = [];
+  globalThis.Error = new Proxy(original, {
+    construct(...call) {
+      const error = Reflect.construct(...call);
+      created.push(error.stack);
+      return error;
+    },
+  });
+  try {
+    await import("../../main.ts");
+  } finally {
+    globalThis.Error = original;
+  }
+  assertEquals(created, []);
+});

@@ -1,6 +1,6 @@
 /** Reads the entries of a tar archive, which may be compressed. */
 
-import { createTarDecoder, type ParsedTarEntry } from "modern-tar";
+import type { ParsedTarEntry } from "modern-tar";
 import { invalidRequest, S3Error } from "../errors.ts";
 import { MiB } from "../limits.ts";
 import { yieldToEventLoop } from "../async/concurrency.ts";
@@ -23,6 +23,8 @@ export async function* readArchive(
   input: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): AsyncGenerator<ArchiveEntry> {
+  // The package creates an error at its top level, which would slow every start of the bundle.
+  const { createTarDecoder } = await import("modern-tar");
   // An error of the input is recorded, so that it is not reported as a corrupt archive.
   let failure: { readonly reason: unknown } | undefined;
   async function* source(): AsyncGenerator<Uint8Array> {

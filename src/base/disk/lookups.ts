@@ -22,8 +22,11 @@ interface Run {
   isInterrupted: boolean;
 }
 
-/** A shared instance, because capturing a stack trace for each throw is slow. */
-const INTERRUPTION = new DiskStalled();
+/**
+ * A shared instance, because capturing a stack trace for each throw is slow. It is created on first
+ * use, because an error at the top level makes V8 parse the whole bundle again.
+ */
+let interruption: DiskStalled | undefined;
 
 let current: Run | undefined;
 
@@ -48,7 +51,7 @@ export function isLooking(): boolean {
 /** Makes a lookup within `look`. The call may be repeated, so it must be idempotent. */
 export function ask<T>(channel: DiskChannel, call: Call): T {
   const reply = expect(channel, call);
-  if (reply === "unknown") throw INTERRUPTION;
+  if (reply === "unknown") throw interruption ??= new DiskStalled();
   return unwrap(reply);
 }
 
@@ -66,7 +69,7 @@ export function expect(channel: DiskChannel, call: Call): Reply | "unknown" | un
 
 /** Interrupts the run if one of its lookups has no answer yet. Call this before an effect. */
 export function requireAnswers(): void {
-  if (current?.isInterrupted) throw INTERRUPTION;
+  if (current?.isInterrupted) throw interruption ??= new DiskStalled();
 }
 
 /** Maps the items within `look`, so that their lookups share each round trip. */
@@ -76,7 +79,7 @@ export function askEach<T, R>(items: readonly T[], lookUp: (item: T) => R): R[] 
     try {
       results.push(lookUp(item));
     } catch (error) {
-      if (error !== INTERRUPTION) throw error;
+      if (error !== interruption) throw error;
     }
   }
   requireAnswers();
