@@ -7,7 +7,8 @@ export interface CopyCheck extends AsyncDisposable {
    * Returns why a current version must be kept, or undefined if it may be deleted. The version must
    * have been read before the check was opened, and the deletion must be conditional on it. The
    * reason names no target, because any writer may see it. With `isDeleted`, the version lies below
-   * a delete marker. A target need not have it then, and it is kept only until the queue has passed.
+   * a delete marker. A target need not have it then, and it is kept only until the queue has
+   * passed.
    */
   findHold(info: ObjectInfo, isDeleted?: boolean): Promise<string | undefined>;
   /** Returns whether this server is sending the key of a recorder to a target. */

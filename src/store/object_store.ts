@@ -10,8 +10,8 @@
  *   concurrent writers with `If-None-Match: *` succeeds.
  * - MUST fail a condition only on state that readers can see: a client that learns that the key
  *   exists can open it.
- * - MUST NOT store any part of a body that throws or that `finalize` rejects. The existing object stays
- *   unchanged.
+ * - MUST NOT store any part of a body that throws or that `finalize` rejects. The existing object
+ *   stays unchanged.
  * - MUST make a change durable, as configured, before its promise resolves.
  * - MUST list keys in the order of their UTF-8 bytes.
  * - MAY assume that bucket names and keys were validated by `names.ts`, and that the caller is
@@ -620,8 +620,8 @@ export interface ObjectStore extends IndexQueries, AsyncDisposable {
   /** Returns the parts of a multipart object in order, or undefined for any other object. */
   findParts(target: VersionAddress): Promise<readonly ObjectPart[] | undefined>;
   /**
-   * Stores an object. Throws NoSuchBucket, StorageFull, the errors of the body and of `finalize`, and
-   * PreconditionFailed or NoSuchKey if the condition fails.
+   * Stores an object. Throws NoSuchBucket, StorageFull, the errors of the body and of `finalize`,
+   * and PreconditionFailed or NoSuchKey if the condition fails.
    */
   put(request: PutRequest): Promise<ObjectInfo>;
   /**

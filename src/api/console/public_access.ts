@@ -138,7 +138,9 @@ function isInForce({ outcome }: Judgment): boolean {
   return outcome === "allowed" || outcome === "conditional";
 }
 
-/** Returns whether the policy or the bucket's ACL grants anything to everyone, despite the block. */
+/**
+ * Returns whether the policy or the bucket's ACL grants anything to everyone, despite the block.
+ */
 function hasOpenGrant(bucket: BucketInfo): boolean {
   const { name, policy, acl, owner } = bucket;
   const statements = policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
@@ -213,7 +215,9 @@ function listPatterns(
   return [...new Set([`${folder}*`, ...within.sort((a, b) => a.length - b.length)])];
 }
 
-/** Returns the part of a resource that matches keys. In `bucket*.jpg`, `*` also matches the slash. */
+/**
+ * Returns the part of a resource that matches keys. In `bucket*.jpg`, `*` also matches the slash.
+ */
 function findKeyPattern(arn: string): string[] {
   const start = arn.includes("/") ? arn.indexOf("/") + 1 : arn.indexOf("*");
   return start < 0 ? [] : [arn.slice(start)];
@@ -313,7 +317,8 @@ function assuming(bucket: BucketInfo, luck: "best" | "worst"): BucketInfo {
     );
     const kept = terms.filter(({ fact }) => isPrefixFact(fact) || isCallerFact(fact));
     const holds = (statement.Effect === "Allow") === (luck === "best");
-    // A statement that cannot hold keeps its place, so that the block still finds the policy public.
+    // A statement that cannot hold keeps its place, so that the block still finds the policy
+    // public.
     if (kept.length < terms.length && !holds) {
       return { ...statement, Condition: { StringEquals: { "aws:UserAgent": ANY_NAME } } };
     }

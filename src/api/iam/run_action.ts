@@ -97,7 +97,9 @@ async function authorizeStep(
   }
 }
 
-/** Returns the time of an operation. A member's grants follow all that has happened to the files. */
+/**
+ * Returns the time of an operation. A member's grants follow all that has happened to the files.
+ */
 async function findTimeMs(name: string, call: ServiceCall): Promise<number> {
   const { nowMs, dateGrants } = call;
   if (name !== "PutUserPolicy" || dateGrants === undefined) return nowMs;

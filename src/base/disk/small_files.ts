@@ -63,7 +63,8 @@ export function replaceFile(
 
 /**
  * Durably overwrites or creates a JSON file in place, which needs no free space unless the file
- * grows. Spaces pad the text to `bytesMin` and to the old size. Only one sector is written atomically.
+ * grows. Spaces pad the text to `bytesMin` and to the old size. Only one sector is written
+ * atomically.
  */
 export async function overwriteFile(
   files: Files,

@@ -41,8 +41,8 @@ export function loadRecord(path: string, nowMs: number): ClockRecord {
 
 /**
  * Saves the record durably, because a damaged file delays every expiry. A full disk may still let
- * the file be overwritten. If that fails halfway, the next start finds the damage and delays expiry.
- * A missing file is created at that risk only if the record `hasNewDates`.
+ * the file be overwritten. If that fails halfway, the next start finds the damage and delays
+ * expiry. A missing file is created at that risk only if the record `hasNewDates`.
  */
 export async function saveRecord(
   path: string,

@@ -1,4 +1,6 @@
-/** Finds the retentions that were computed from a wrong clock. They are named, and never changed. */
+/**
+ * Finds the retentions that were computed from a wrong clock. They are named, and never changed.
+ */
 
 import { advise, type Problem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";

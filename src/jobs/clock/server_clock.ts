@@ -113,7 +113,7 @@ export class ServerClock implements AsyncDisposable {
       dates: acceptDates(dates, accepted.setBackMs ?? nowMs, nowMs),
     });
     if (findUnansweredMs(sequence) === undefined) return;
-    // Of the dates that were ahead, only those in the future can be told from right ones.
+    // A date that was ahead is recognizable as wrong only if it is still in the future.
     this.#suspect([{ fromMs: nowMs + DAY_MS, untilMs: sequence.nowMs }]);
   }
 

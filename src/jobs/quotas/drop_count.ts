@@ -67,8 +67,8 @@ export class DropCount {
 
   /**
    * Counts the objects, and then runs `remove`, so that no crash can hide a loss. If `remove`
-   * resolves to false, or if it fails and `areKept` confirms that it had no effect, only the objects
-   * that it has reported stay counted. Calls must not overlap with each other or `save`.
+   * resolves to false, or if it fails and `areKept` confirms that it had no effect, only the
+   * objects that it has reported stay counted. Calls must not overlap with each other or `save`.
    */
   async add(
     objects: readonly ObjectInfo[],

@@ -71,7 +71,9 @@ export class ClockWatch implements AsyncDisposable {
   }
 }
 
-/** Returns 0 without the permission. A suspension then counts as a jump, which only delays expiry. */
+/**
+ * Returns 0 without the permission. A suspension then counts as a jump, which only delays expiry.
+ */
 function readUptimeMs(): number {
   return 1000 * (unlessThrown(Error, () => Deno.osUptime()) ?? 0);
 }

@@ -123,7 +123,9 @@ export class CacheRoom implements DiskRoom {
     await this.#dropForWrite(bucket, bytes, isPart);
   }
 
-  /** Drops unsent objects for `bytes` that a recorder writes into the reserve. Throws StorageFull. */
+  /**
+   * Drops unsent objects for `bytes` that a recorder writes into the reserve. Throws StorageFull.
+   */
   async #dropForWrite(bucket: string, bytes: number, isPart: boolean): Promise<void> {
     const recorder = this.#findRecorder(bucket);
     if (recorder === undefined) return;

@@ -53,7 +53,9 @@ export async function openAdministrator(browser, program, label: string) {
   };
 }
 
-/** Runs in the page. Clicks a control in the topmost dialog, or sets its value, or only finds it. */
+/**
+ * Runs in the page. Clicks a control in the topmost dialog, or sets its value, or only finds it.
+ */
 function operateControl(name, value) {
   const scope = [...document.querySelectorAll("dialog[open]")].at(-1) ?? document;
   const nameOf = (it) => it.getAttribute("aria-label") ?? (it.labels?.[0] ?? it).textContent.trim();

@@ -63,7 +63,7 @@ export const USER: Subject<User> = {
     named("User", call.caller.identity?.name ?? call.caller.accessKeyId).resourceOf(call),
 };
 
-/** The user who has the access key in `AccessKeyId`. */
+/** The owner of the access key in `AccessKeyId`. */
 const KEY_OWNER: Target = {
   resourceOf: (call) => arnOf("user", findOwned(call)?.user ?? { path: "/", name: "" }),
 };

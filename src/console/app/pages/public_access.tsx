@@ -78,7 +78,9 @@ export function pathOfGrant(bucket: string, pattern: string): string {
   return `${bucket}/${pattern}`.replace(/\/\*$/, "/").replace(/\$\{([*?$])\}/g, "$1");
 }
 
-/** Warns of the public access that remains after a removal, and returns whether there may be any. */
+/**
+ * Warns of the public access that remains after a removal, and returns whether there may be any.
+ */
 export async function warnIfPublic(bucket: string, prefix: string): Promise<boolean> {
   const { grants, isComplete } = await readPublicAccess(bucket, prefix, true);
   const remaining = describeGrants(bucket, grants.filter(isInForce));

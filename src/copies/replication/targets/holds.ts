@@ -82,7 +82,9 @@ const LOST = storedProblem({
 });
 /** The interval for storing the clock. It is long, so that an idle disk can sleep. */
 const STORE_INTERVAL_MS = 12 * HOUR_MS;
-/** The time for which a mass change that lapses protects the copies. Status shows it for an hour. */
+/**
+ * The time for which a mass change that lapses protects the copies. Status shows it for an hour.
+ */
 export const LAPSE_MS = 7 * DAY_MS;
 const MASS_CHANGES_MAX = 10; // per bucket
 
@@ -206,7 +208,9 @@ export class Holds {
     await this.#change(({ held }) => ({ held: held.map(mark) }));
   }
 
-  /** Ends the bucket's mass changes whose bursts are all undone. Returns whether no hold is left. */
+  /**
+   * Ends the bucket's mass changes whose bursts are all undone. Returns whether no hold is left.
+   */
   async endUndone(bucket: string): Promise<boolean> {
     const isOwn = ({ problem }: Hold): boolean => problem.subject === bucket;
     const isOver = (hold: Hold): boolean =>
