@@ -19,7 +19,7 @@ const FETCH_TURN_MS = 2_000;
 const PIECE_BYTES = 16 * KiB;
 /**
  * Up to this many readers may each hold a block, even beyond a small budget. They use the memory
- * that a crowd's connections would take. Evictions would cost them a sixth of their speed.
+ * that a crowd's connections would take. Rereading evicted blocks would slow them down.
  */
 export const FEW_READERS_MAX = 32;
 
