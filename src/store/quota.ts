@@ -21,9 +21,10 @@ export interface Quota {
 export type Reservation = Disposable;
 
 /** The step of a multipart upload that needs a reservation. Only a recorder's completion does. */
-export type UploadStep =
-  | { readonly kind: "part" }
-  | { readonly kind: "completion"; readonly uploadId: string };
+export interface UploadStep {
+  readonly kind: "part" | "completion";
+  readonly uploadId: string;
+}
 
 /** The effect of a write or deletion on the size of a key. An interface would not be JSON. */
 export type KeyChange = {

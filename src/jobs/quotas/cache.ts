@@ -109,8 +109,8 @@ export class Cache implements Evictable, Disposable {
     return this.table.totals.bytes + this.#uploads.bytes;
   }
 
-  get uploadBytes(): number {
-    return this.#uploads.bytes;
+  get uploads(): Pick<UploadSizes, "bytes" | "sizeOf"> {
+    return this.#uploads;
   }
 
   /** The bytes that a write must make room beside. A recorder drops nothing for mere parts. */
@@ -212,10 +212,12 @@ export class Cache implements Evictable, Disposable {
     return measure() - before;
   }
 
-  async dropForWrite(bytes: number, isPart: boolean): Promise<number> {
+  async dropForWrite(bytes: number, uploadId?: string): Promise<number> {
     await this.#awaitFirstScan();
-    // An upload may never end, so parts displace objects only until both take the same space.
-    if (isPart && this.#uploads.bytes >= this.table.totals.bytes) return 0;
+    // An upload may never end, so it displaces objects only until both take the same space. The
+    // parts of other uploads do not count, because abandoned ones would stop the recorder.
+    const ownBytes = uploadId === undefined ? 0 : this.#uploads.sizeOf(uploadId);
+    if (ownBytes > 0 && ownBytes >= this.table.totals.bytes) return 0;
     const before = this.freedBytes;
     const findBytes = () => this.isRecorder ? bytes - (this.freedBytes - before) : 0;
     while (findBytes() > 0 && await this.#recorder.makeRoom(findBytes));

@@ -18,8 +18,11 @@ export interface Evictable {
   giveWay(bytes: number): Promise<number>;
   /** Whether the bucket drops unsent objects for its own writes. */
   readonly isRecorder: boolean;
-  /** Frees `bytes` for a write to a recorder, or else drops nothing. Returns the freed bytes. */
-  dropForWrite(bytes: number, isPart: boolean): Promise<number>;
+  /**
+   * Frees `bytes` for a write to a recorder, or else drops nothing. Returns the freed bytes. The
+   * write of a part names its upload.
+   */
+  dropForWrite(bytes: number, uploadId?: string): Promise<number>;
 }
 
 /** The disks of a deployment. */

@@ -16,13 +16,16 @@ export class UploadSizes {
 
   /** The size of the parts for which a completion reserves the same bytes again. */
   get completingBytes(): number {
-    return this.#completions.keys().reduce((sum, id) => sum + (this.#sizes.get(id) ?? 0), 0);
+    return this.#completions.keys().reduce((sum, id) => sum + this.sizeOf(id), 0);
+  }
+
+  sizeOf(uploadId: string): number {
+    return this.#sizes.get(uploadId) ?? 0;
   }
 
   /** Records a new part, or with undefined the end of the upload. */
   note(uploadId: string, partBytes: number | undefined): void {
-    const before = this.#sizes.get(uploadId) ?? 0;
-    this.#set(uploadId, partBytes === undefined ? 0 : before + partBytes);
+    this.#set(uploadId, partBytes === undefined ? 0 : this.sizeOf(uploadId) + partBytes);
   }
 
   async count(store: ObjectStore, bucket: string): Promise<void> {
@@ -52,7 +55,7 @@ export class UploadSizes {
   }
 
   #set(uploadId: string, bytes: number): void {
-    this.#bytes += bytes - (this.#sizes.get(uploadId) ?? 0);
+    this.#bytes += bytes - this.sizeOf(uploadId);
     if (bytes === 0) this.#sizes.delete(uploadId);
     else this.#sizes.set(uploadId, bytes);
   }

@@ -131,7 +131,7 @@ async function openStore(
   const kind = await findDeploymentKind(config);
   return await kind.openForWorker?.(config, sharing, forwardLoops(channel), {
     openPlace: (target) => channel.call("openPlace", target),
-    makeRoom: (bucket, bytes) => channel.call("makeRoom", bucket, bytes),
+    makeRoom: (bucket, bytes, uploadId) => channel.call("makeRoom", bucket, bytes, uploadId),
     closePlace: (target, at) => channel.call("closePlace", target, at),
     wantSums: (file) => channel.call("wantSums", file),
     put: (request) => channel.call("put", request),

@@ -93,9 +93,10 @@ export class CacheRoom implements DiskRoom {
 
   /**
    * Prepares for a write that is expected to have `sizeBytes`. Throws StorageFull if it could not
-   * fit even without the caches, so that it does not empty them in vain.
+   * fit even without the caches, so that it does not empty them in vain. The write of a part
+   * names its upload.
    */
-  async admit(bucket: string, sizeBytes = 0, isPart = false): Promise<void> {
+  async admit(bucket: string, sizeBytes = 0, uploadId?: string): Promise<void> {
     // Eviction itself may write to the system bucket, and would wait for itself.
     if (bucket === SYSTEM_BUCKET || !this.isUsed) return;
     const { folders } = this.#options;
@@ -112,21 +113,21 @@ export class CacheRoom implements DiskRoom {
     }
     await this.#makeOnDiskOf(bucket, 0);
     // A larger body makes its room as it arrives.
-    await this.#dropForWrite(bucket, sizeBytes <= INLINE_BODY_BYTES_MAX ? sizeBytes : 0, isPart);
+    await this.#dropForWrite(bucket, sizeBytes <= INLINE_BODY_BYTES_MAX ? sizeBytes : 0, uploadId);
     if (folders.isMountPoint(bucket)) await this.#makeOnDiskOf(SYSTEM_BUCKET, 0); // for the catalog
   }
 
   /** Makes room for `bytes` on the bucket's disk, as far as its caches allow. */
-  async make(bucket: string, bytes: number, isPart = false): Promise<void> {
+  async make(bucket: string, bytes: number, uploadId?: string): Promise<void> {
     if (bucket === SYSTEM_BUCKET) return;
     await this.#makeOnDiskOf(bucket, bytes);
-    await this.#dropForWrite(bucket, bytes, isPart);
+    await this.#dropForWrite(bucket, bytes, uploadId);
   }
 
   /**
    * Drops unsent objects for `bytes` that a recorder writes into the reserve. Throws StorageFull.
    */
-  async #dropForWrite(bucket: string, bytes: number, isPart: boolean): Promise<void> {
+  async #dropForWrite(bucket: string, bytes: number, uploadId?: string): Promise<void> {
     const recorder = this.#findRecorder(bucket);
     if (recorder === undefined) return;
     const findShortfall = (reserves: number, marginBytes = 0) =>
@@ -146,7 +147,7 @@ export class CacheRoom implements DiskRoom {
         );
       if (await findLack() > 0) await this.#releaseDeleted();
       const lack = await findLack();
-      const freed = lack > 0 ? await recorder.dropForWrite(lack, isPart) : 0;
+      const freed = lack > 0 ? await recorder.dropForWrite(lack, uploadId) : 0;
       if (freed > 0) await this.#releaseDeleted();
       if (freed < lack && await findShortfall(RECORDER_RESERVES) > 0) {
         throw new S3Error("StorageFull");

@@ -143,8 +143,8 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   /** See `CacheRoom.make`. */
-  makeRoom(bucket: string, bytes: number): Promise<void> {
-    return this.#context.room.make(bucket, bytes);
+  makeRoom(bucket: string, bytes: number, uploadId?: string): Promise<void> {
+    return this.#context.room.make(bucket, bytes, uploadId);
   }
 
   /** See `SumsLearner.onWanted`. */
@@ -317,7 +317,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   async #prepare({ bucket, key, part, sizeHint }: BlobTarget): Promise<DiskReserve> {
     const { faults, folders, journal, reserve, room, tree } = this.#context;
     const { versioning } = await this.#buckets.get(bucket);
-    if (room.isUsed) await room.admit(bucket, sizeHint, part !== undefined);
+    if (room.isUsed) await room.admit(bucket, sizeHint, part?.uploadId);
     await folders.prepareWrite(bucket, key);
     const own = await look(() => {
       checkPathLength(tree, bucket, key, versioning !== undefined);
@@ -368,7 +368,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       files,
       reserve,
       reserves: this.#context.room.reservesOf(bucket),
-      makeRoom: (bytes) => this.#context.room.make(bucket, bytes, target.part !== undefined),
+      makeRoom: (bytes) => this.makeRoom(bucket, bytes, target.part?.uploadId),
       bucket,
       openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),
       mtime: backdatedMtime(clock),

@@ -14,7 +14,7 @@ export interface StoreWriter {
   /** See `FileBlobs.openPlace`. */
   openPlace(target: BlobTarget): Promise<BodyPlace>;
   /** See `CacheRoom.make`. */
-  makeRoom(bucket: string, bytes: number): Promise<void>;
+  makeRoom(bucket: string, bytes: number, uploadId?: string): Promise<void>;
   /** Releases the destination of a body that was not received completely. */
   closePlace(target: BlobTarget, at: BodyPlace): Promise<void>;
   /** Puts a file at the front of the hashing job's queue. */
@@ -72,7 +72,7 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
       md5Memory = at.md5Memory ?? md5Memory;
       return { ...at, md5Owner };
     },
-    makeRoom: (bucket, bytes) => blobs.makeRoom(bucket, bytes),
+    makeRoom: (bucket, bytes, uploadId) => blobs.makeRoom(bucket, bytes, uploadId),
     closePlace: discard,
     wantSums: (file) => Promise.resolve(blobs.wantSums(file)),
     delete: (target, condition, cause) => store.delete(target, condition, cause),

@@ -82,7 +82,7 @@ function createReceiver(
     temps.setMount(bucket, at.place.temp.includes("/"));
     const reserve = folders.reserveOf(bucket);
     const options = { temps, files, reserve, openMd5, bucket, isSynced: isStrict, bytesMax: -1 };
-    const makeRoom = (bytes: number) => writer.makeRoom(bucket, bytes);
+    const makeRoom = (bytes: number) => writer.makeRoom(bucket, bytes, target.part?.uploadId);
     try {
       const received = await receiveBody(body, {
         ...options,

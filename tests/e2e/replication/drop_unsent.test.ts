@@ -218,7 +218,28 @@ Deno.test("a multipart upload drops files only when it is completed", async () =
   assertEquals([await box.keys(), await box.dropped()], ["lmn", 11]);
 });
 
+Deno.test("status names a recorder whose abandoned parts refuse ordinary uploads", async () => {
+  await using box = await openRecorder({ size: "24M" });
+  await box.putParts("abandoned", 4);
+  assertEquals((await assertRejects(() => box.putParts("video", 1))).name, FULL);
+  await box.record(["thumbnail"]);
+  const { stdout } = await runProgram(["status", "--json", box.port()]);
+  assertMatch(stdout, /quota-full/);
+});
+
 const ignore = !await isMountable("tmpfs");
+
+Deno.test("abandoned uploads do not stop a recorder on a small disk", { ignore }, async () => {
+  await using disk = await SmallDisk.mount("tmpfs", 64);
+  await using box = await openRecorder({ size: "50M", dataDir: `${disk.path}/data` });
+  await box.cutLine("a", 4 * MiB);
+  await box.record("bcdefghijkl", 4 * MiB);
+  for (const key of ["killed1", "killed2", "killed3"]) await box.putParts(key, 2);
+  for (const key of "mnop") await box.client.send(await box.putParts(key, 2));
+  const kept = await box.keys();
+  assertMatch(kept, /op$/);
+  assertEquals(kept.length + await box.dropped(), 16);
+});
 
 Deno.test("an upload that is larger than the disk leaves the newer files", { ignore }, async () => {
   await using disk = await SmallDisk.mount("tmpfs", 64);
