@@ -6,7 +6,9 @@ import { existsSync } from "node:fs";
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { deleteBytes } from "../../src/copies/replication/format/reserved_objects.ts";
+import { MirrorDestination } from "../../src/copies/replication/mirror/mirror_destination.ts";
 import { MirrorPast } from "../../src/copies/replication/mirror/mirror_past.ts";
+import { ProgressWriter } from "../../src/copies/replication/targets/progress.ts";
 import { Drills } from "../../src/copies/replication/verify/drills.ts";
 import { FolderWatches } from "../../src/standalone/objects/folder_watches.ts";
 import { DAY, HOUR, openAgingCopies } from "../support/copies/aging_copies.ts";
@@ -680,6 +682,34 @@ async function drillDuringExpiry(world): Promise<{ problems?: string[] }> {
   };
   return result;
 }
+
+Deno.test("an expiry that finds its mirror unplugged stores no new horizon", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.run("add", "--all", `--to=${world.mirror}`, "--keep=1h");
+  for (const text of ["first", "second"]) {
+    await put(world, "/photos/a", text);
+    await world.until((it) => it.serverTargets[0].state === "current", "a current mirror");
+  }
+  await Deno.rename(world.mirror, `${world.mirror}.away`);
+  await world.until(({ problems }) => problems.length > 0, "an alert");
+  const { makeRoom } = MirrorDestination.prototype;
+  world.stack.defer(() => MirrorDestination.prototype.makeRoom = makeRoom);
+  let attempts = 0;
+  MirrorDestination.prototype.makeRoom = function (...values) {
+    return makeRoom.apply(this, values).finally(() => attempts++);
+  };
+  const { save } = ProgressWriter.prototype;
+  world.stack.defer(() => ProgressWriter.prototype.save = save);
+  const horizons = new Set();
+  ProgressWriter.prototype.save = function (progress) {
+    if (progress.past?.objects > 0) horizons.add(progress.past.horizonMs);
+    return save.call(this, progress);
+  };
+  world.clock.advance(2 * HOUR);
+  await world.until(() => attempts >= 3 && horizons.size > 0, "three attempts to expire");
+  assertEquals(horizons.size, 1);
+});
 
 Deno.test("an expired key is no loss while the newest manifest still lists it", async () => {
   await using world = await openAgingCopies();

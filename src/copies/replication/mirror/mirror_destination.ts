@@ -103,8 +103,9 @@ export class MirrorDestination implements Destination<Listing> {
     }
   }
 
-  async makeRoom(horizon: Horizon): Promise<void> {
+  async makeRoom(horizon: Horizon, beforeDeleting: () => Promise<void>): Promise<void> {
     await this.#mirror.disk.identify();
+    await beforeDeleting();
     const bucket = await this.#source.findBucket(this.#bucket);
     if (bucket !== undefined) await this.#mirror.disk.directory.discardExpired(bucket, horizon);
   }

@@ -273,8 +273,7 @@ export class PastUpkeep {
     const { horizon } = expiry;
     const { destination } = this.#options;
     if (!destination.makeRoom || horizon().expiredMs <= this.#roomMs + HOUR_MS) return false;
-    await this.#advanceHorizon(expiry);
-    await destination.makeRoom(horizon());
+    await destination.makeRoom(horizon(), () => this.#advanceHorizon(expiry));
     this.#roomMs = horizon().expiredMs;
     return true;
   }

@@ -70,8 +70,11 @@ export interface Destination<Listing = unknown> extends Disposable {
   copy(key: string, options: CopyOptions): Promise<CopyResult>;
   /** Runs `work`, which changes only these keys, and looks each of them up only once. */
   sharingLookups?<T>(keys: readonly string[], work: () => Promise<T>): Promise<T>;
-  /** Deletes expired content from a target that is too full for `usePast`. */
-  makeRoom?(horizon: Horizon): Promise<void>;
+  /**
+   * Deletes expired content from a target that is too full for `usePast`. Awaits `beforeDeleting`
+   * first, but only if the target is present.
+   */
+  makeRoom?(horizon: Horizon, beforeDeleting: () => Promise<void>): Promise<void>;
   /** Deletes what interrupted uploads have left, if their versions no longer exist. */
   deleteAbandoned?(
     exclusively: (key: string, work: () => Promise<void>) => Promise<void>,
