@@ -1,11 +1,7 @@
-// Tags: own-process
-
 import { assert, assertEquals } from "@std/assert";
 import { getHeapStatistics } from "node:v8";
 import {
   HeapTrimmer,
-  RELEASE_INTERVAL_MS,
-  RELEASE_SHARE,
   SWEEP_GROWTH_BYTES_MIN,
   TIGHT_TRIM_GROWTH_BYTES_MIN,
   TRIM_GROWTH_BYTES_MIN,
@@ -103,42 +99,4 @@ Deno.test("the runtime counts dead buffers, and collects them on request", () =>
   buffers.pop();
   v8Heap.collect();
   assert(v8Heap.size() < before - 200 * MiB);
-});
-
-Deno.test("free pages are released far above the target, at intervals or after a collection", () => {
-  const state = { size: 0, resident: 0, nowMs: 0, releases: 0 };
-  const trimmer = new HeapTrimmer(() => TARGET, {
-    ...v8Heap,
-    size: () => state.size,
-    collect: () => {},
-    residentBytes: () => state.resident,
-    nowMs: () => state.nowMs,
-    releasePages: () => state.releases++,
-  });
-  const releasesAfter = (laterMs: number, resident: number) => {
-    Object.assign(state, { resident, nowMs: state.nowMs + laterMs });
-    trimmer.releasePages();
-    return state.releases;
-  };
-  assertEquals(releasesAfter(0, RELEASE_SHARE * TARGET), 0);
-  assertEquals(releasesAfter(RELEASE_INTERVAL_MS, 2 * TARGET), 1);
-  assertEquals(releasesAfter(RELEASE_INTERVAL_MS - 1, 2 * TARGET), 1);
-  assertEquals(releasesAfter(1, 2 * TARGET), 2);
-  trimmer.check();
-  state.size += TRIM_GROWTH_BYTES_MIN;
-  trimmer.check();
-  assertEquals(releasesAfter(0, 2 * TARGET), 3);
-});
-
-Deno.test("the freed buffers of a crowd leave the resident memory", {
-  ignore: Deno.build.os !== "linux",
-}, () => {
-  const buffers = Array.from({ length: 2048 }, () => new Uint8Array(32 * 1024).fill(1));
-  const resident = v8Heap.residentBytes();
-  // The buffers that remain keep glibc from shrinking its heap.
-  for (const [index, { buffer }] of buffers.entries()) if (index % 64 !== 63) buffer.transfer(0);
-  v8Heap.releasePages();
-  const released = resident - v8Heap.residentBytes();
-  assert(released > 32 * MiB, `${released} bytes were released`);
-  assertEquals(buffers.at(-1)?.[0], 1);
 });

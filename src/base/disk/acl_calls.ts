@@ -1,6 +1,6 @@
 /**
- * Reads and writes ACLs, for which Deno has no call. Only the modules that are listed in
- * scripts/lint/native_code.ts may call native code.
+ * Reads and writes ACLs, for which Deno has no call. This is the only module that may call
+ * native code, which scripts/lint/native_code.ts enforces.
  *
  * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as
  * "u::rwx,u:1000:r-x,g::---,m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit

@@ -11,7 +11,6 @@ import type { LoopTracker } from "../../base/async/run_record.ts";
 import { collectGarbage, collectYoungGarbage } from "../../base/collect_garbage.ts";
 import { MiB } from "../../base/limits.ts";
 import { isMemoryTight } from "../../base/memory.ts";
-import { releaseFreePages } from "./release_free_pages.ts";
 
 const TRIM_INTERVAL_MS = 100;
 const SWEEP_INTERVAL_MS = 10; // the interval while buffers are being allocated, if memory is tight
@@ -22,9 +21,6 @@ export const TIGHT_TRIM_GROWTH_BYTES_MIN = 5 * MiB; // saves up to 8 MB for a te
 export const TRIM_GROWTH_SHARE = 0.5;
 export const TRIM_LIVE_BYTES_MAX = 128 * MiB;
 export const TRIM_SHARE = 5; // the minimum interval between trims, as a multiple of their duration
-/** The multiple of the target above which free pages are released. Only a crowd reaches it. */
-export const RELEASE_SHARE = 1.75;
-export const RELEASE_INTERVAL_MS = 1_000; // long, because reusing a released MiB takes 0.4 ms
 
 /** The heap of one thread. */
 export interface Heap {
@@ -36,8 +32,6 @@ export interface Heap {
   residentBytes(): number;
   collect(): void;
   collectYoung(): void;
-  /** Returns the free pages of the whole process's allocator to the system. */
-  releasePages(): void;
   nowMs(): number;
 }
 
@@ -50,7 +44,6 @@ export function startHeapTrimmer(targetBytes: () => number, loops: LoopTracker):
       void loops.track("trimming the heap", () => {
         isBusy = isMemoryTight() && trimmer.sweepBuffers();
         trimmer.check();
-        trimmer.releasePages();
       });
       timer = schedule(isBusy ? SWEEP_INTERVAL_MS : TRIM_INTERVAL_MS);
     }, delayMs);
@@ -70,7 +63,6 @@ export class HeapTrimmer {
   /** The smallest size of the buffers since the last sweep. */
   #sweptBytes = Infinity;
   #sweptAtMs = -Infinity;
-  #releaseDueMs = -Infinity;
 
   constructor(targetBytes: () => number, heap: Heap) {
     this.#targetBytes = targetBytes;
@@ -108,16 +100,7 @@ export class HeapTrimmer {
     if (startMs < this.#restUntilMs || heap.residentBytes() <= this.#targetBytes()) return;
     heap.collect();
     this.#liveBytes = heap.size();
-    this.#releaseDueMs = -Infinity; // A growing heap needs the free pages now.
     this.#restUntilMs = startMs + (heap.nowMs() - startMs) * TRIM_SHARE;
-  }
-
-  /** Gives freed buffers back to the system if the process is far above its target. */
-  releasePages(): void {
-    const heap = this.#heap;
-    if (heap.nowMs() < this.#releaseDueMs) return;
-    if (heap.residentBytes() > RELEASE_SHARE * this.#targetBytes()) heap.releasePages();
-    this.#releaseDueMs = heap.nowMs() + RELEASE_INTERVAL_MS;
   }
 }
 
@@ -132,6 +115,5 @@ export const v8Heap: Heap = {
   residentBytes: () => Deno.memoryUsage().rss,
   collect: collectGarbage,
   collectYoung: collectYoungGarbage,
-  releasePages: releaseFreePages,
   nowMs: () => performance.now(),
 };
