@@ -48,6 +48,7 @@ const SHARES = {
 
 let budgetBytes: number = USUAL_BUDGET_BYTES;
 let limitBytes = Infinity;
+let liveBufferBytes = 0;
 
 /** Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. */
 export function memoryLimit(): number {
@@ -105,6 +106,18 @@ export function scaleToBudget(usual: number): number {
 /** Returns the bytes of the actual budget that one kind of buffer may take. */
 export function memoryFor(use: keyof typeof SHARES): number {
   return scaleToBudget(SHARES[use]);
+}
+
+/**
+ * Counts buffers that are in use and that their owner will free, or with a negative size, stops
+ * counting them. A collection cannot release them, so their growth must not cause one.
+ */
+export function countLiveBuffers(bytes: number): void {
+  liveBufferBytes += bytes;
+}
+
+export function countedLiveBytes(): number {
+  return liveBufferBytes;
 }
 
 /** Returns whether the budget is so small that saving memory takes priority over speed. */

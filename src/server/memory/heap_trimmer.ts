@@ -10,7 +10,7 @@ import { getHeapStatistics } from "node:v8";
 import type { LoopTracker } from "../../base/async/run_record.ts";
 import { collectGarbage, collectYoungGarbage } from "../../base/collect_garbage.ts";
 import { MiB } from "../../base/limits.ts";
-import { isMemoryTight } from "../../base/memory.ts";
+import { countedLiveBytes, isMemoryTight } from "../../base/memory.ts";
 
 const TRIM_INTERVAL_MS = 100;
 const SWEEP_INTERVAL_MS = 10; // the interval while buffers are being allocated, if memory is tight
@@ -109,9 +109,9 @@ export const v8Heap: Heap = {
     // A collection leaves many pages partly used. If only new pages counted as growth, each cycle
     // would add some, until the old generation was four times as large as its live data.
     const { used_heap_size, external_memory } = getHeapStatistics();
-    return used_heap_size + external_memory;
+    return used_heap_size + external_memory - countedLiveBytes();
   },
-  bufferBytes: () => getHeapStatistics().external_memory,
+  bufferBytes: () => getHeapStatistics().external_memory - countedLiveBytes(),
   residentBytes: () => Deno.memoryUsage().rss,
   collect: collectGarbage,
   collectYoung: collectYoungGarbage,

@@ -11,7 +11,8 @@ import {
   OpenBlock,
 } from "../../../src/cluster/blocks/blobs/open_blocks.ts";
 import { MiB } from "../../../src/base/limits.ts";
-import { memoryFor } from "../../../src/base/memory.ts";
+import { countedLiveBytes, memoryFor } from "../../../src/base/memory.ts";
+import { v8Heap } from "../../../src/server/memory/heap_trimmer.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 import { withSeed } from "../../support/seed.ts";
 import { StepTimers } from "../../support/step_timers.ts";
@@ -171,4 +172,20 @@ Deno.test("stream: a block that is shorter than its record errors the stream", a
     fetch: () => Promise.resolve(Uint8Array.of(1)),
   });
   await assertRejects(() => Array.fromAsync(body), Error, "shorter than recorded");
+});
+
+Deno.test("stream: the blocks that downloads hold do not count toward a collection", async () => {
+  const blocks = [{ hash: "a", size: MiB }];
+  const buffers = Array.from({ length: 20 }, () => new Uint8Array(MiB));
+  const memory = new BlockMemory(new StepTimers());
+  const readers = buffers.map((bytes) =>
+    stream(blocks, { fetch: () => Promise.resolve(bytes) }, undefined, memory).getReader()
+  );
+  const sizeBefore = v8Heap.size();
+  const countedBefore = countedLiveBytes();
+  for (const reader of readers) await reader.read();
+  assertEquals(countedLiveBytes() - countedBefore, 20 * MiB);
+  assert(v8Heap.size() < sizeBefore - 10 * MiB);
+  for (const reader of readers) await reader.cancel();
+  assertEquals(countedLiveBytes(), countedBefore);
 });

@@ -11,7 +11,7 @@ import type { Timers } from "../../../base/async/timers.ts";
 import { Turns } from "../../../base/async/turns.ts";
 import { freeBytes } from "../../../base/bytes.ts";
 import { KiB, LIMITS } from "../../../base/limits.ts";
-import { memoryFor } from "../../../base/memory.ts";
+import { countLiveBuffers, memoryFor } from "../../../base/memory.ts";
 import type { BlockRef } from "../block.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 
@@ -49,7 +49,7 @@ export class BlockMemory {
 
   /** Counts the block as the most recently read one, and evicts others to make room for it. */
   touch(block: OpenBlock): void {
-    if (!this.#held.delete(block)) this.#heldBytes += block.size;
+    if (!this.#held.delete(block)) this.#count(block.size);
     const ownBytes = this.readers <= FEW_READERS_MAX ? this.readers * LIMITS.blockBytes : 0;
     for (const oldest of this.#held) {
       if (this.#heldBytes <= Math.max(this.#bytesMax, ownBytes)) break;
@@ -59,7 +59,12 @@ export class BlockMemory {
   }
 
   release(block: OpenBlock): void {
-    if (this.#held.delete(block)) this.#heldBytes -= block.size;
+    if (this.#held.delete(block)) this.#count(-block.size);
+  }
+
+  #count(bytes: number): void {
+    this.#heldBytes += bytes;
+    countLiveBuffers(bytes);
   }
 }
 
