@@ -12,7 +12,7 @@ let scopes = 0;
 /** For each child process, the file that exists while its copies may advance. */
 const flagFiles = new Set<string>();
 
-globalThis.zs3MayCopy = () => scopes > 0;
+Object.assign(globalThis, { zs3MayCopy: () => scopes > 0 });
 
 /** Lets all copies advance until the result is disposed. */
 export function letCopiesRun(): Disposable {
@@ -25,7 +25,7 @@ export function letCopiesRun(): Disposable {
 }
 
 /** Lets the copies advance during a command that waits for them itself. */
-export function letCopiesRunFor([command, action]: readonly string[]): Disposable | undefined {
+export function letCopiesRunFor([command, action = ""]: readonly string[]): Disposable | undefined {
   const waits = command === "rekey" ||
     (command === "replication" && ["wait", "erase"].includes(action));
   return waits ? letCopiesRun() : undefined;
