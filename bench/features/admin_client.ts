@@ -16,7 +16,9 @@ export async function callAdmin(
   payload: Payload = NO_PAYLOAD,
 ): Promise<string> {
   const draft = { method, path: `/minio/admin/v3/${call}`, query: Object.entries(parameters) };
-  return textOf(await session.request(payload === NO_PAYLOAD ? draft : { ...draft, payload }));
+  const credentials = { ...session.subject.credentials, region: "" }; // as MinIO's clients sign
+  const sent = payload === NO_PAYLOAD ? draft : { ...draft, payload };
+  return textOf(await session.request(sent, { credentials }));
 }
 
 /** Creates users whose access key is their name, and returns their common secret key. */
