@@ -174,7 +174,8 @@ Deno.test("concurrent changes and reads of one key on an extra disk stay consist
 Deno.test("a disk that fails at any call fails no request that concerns the whole server", {
   ignore,
 }, async () => {
-  expectFaults(/syncing files to disk/);
+  // A scan in the background can meet the injected errors too.
+  expectFaults(/syncing files to disk|ENOTCONN|EACCES/);
   await using setup = await openSetup();
   const { client, ask, replace } = setup;
   let callsLeft = Infinity;
