@@ -484,7 +484,11 @@ export interface PartInfo {
   readonly access?: FileAccess;
 }
 
-export type PartPage = { readonly parts: readonly PartInfo[]; readonly isTruncated: boolean };
+export interface PartPage {
+  readonly upload: UploadInfo;
+  readonly parts: readonly PartInfo[];
+  readonly isTruncated: boolean;
+}
 
 export interface PutPartRequest extends UploadAddress {
   readonly number: number;

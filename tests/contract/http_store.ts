@@ -130,7 +130,7 @@ export class HttpStore implements api.ObjectStore {
     target: api.UploadAddress,
     after: number,
     limit: number,
-  ): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
+  ): Promise<api.PartPage> {
     return this.#uploads.listParts(target, after, limit);
   }
 

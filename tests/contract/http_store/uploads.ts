@@ -9,6 +9,7 @@ import type {
   ObjectInfo,
   ObjectStore,
   PartInfo,
+  PartPage,
   PutPartRequest,
   UploadAddress,
   UploadEntry,
@@ -64,7 +65,11 @@ export class HttpUploads implements UploadHalf {
   }
 
   async findUpload(target: UploadAddress): Promise<UploadInfo> {
-    await this.listParts(target, 0, 1);
+    return (await this.listParts(target, 0, 1)).upload;
+  }
+
+  /** Finds the upload in the listing, because ListParts does not describe it fully. */
+  async #findListed(target: UploadAddress): Promise<UploadInfo> {
     const after = { key: target.key, uploadId: previousId(target.uploadId) };
     const query = { prefix: target.key, delimiter: "", after, limit: 1 };
     const [entry] = (await this.listUploads(target.bucket, query)).entries;
@@ -90,11 +95,16 @@ export class HttpUploads implements UploadHalf {
     };
   }
 
-  async listParts(
+  async listParts(target: UploadAddress, after: number, limit: number): Promise<PartPage> {
+    const page = await this.#readParts(target, after, limit);
+    return { ...page, upload: await this.#findListed(target) };
+  }
+
+  async #readParts(
     { bucket, key, uploadId }: UploadAddress,
     after: number,
     limit: number,
-  ): Promise<{ parts: readonly PartInfo[]; isTruncated: boolean }> {
+  ): Promise<Omit<PartPage, "upload">> {
     const query = { uploadId, "part-number-marker": String(after), "max-parts": String(limit) };
     const text = await this.#connection.sendForXml({ method: "GET", bucket, key, query });
     const root = parseRoot(text, "ListPartsResult");
@@ -128,7 +138,7 @@ export class HttpUploads implements UploadHalf {
   async abortUpload(target: UploadAddress): Promise<void> {
     const { bucket, key, uploadId } = target;
     try {
-      await this.listParts(target, 0, 1);
+      await this.#readParts(target, 0, 1);
     } finally {
       await this.#connection.sendForXml({ method: "DELETE", bucket, key, query: { uploadId } });
     }

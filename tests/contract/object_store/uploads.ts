@@ -155,7 +155,11 @@ export function uploadTests(suite: Suite): void {
 
   suite.testInBucket("parts are listed by number, in pages", async (store) => {
     const upload = targetOf(await createUpload(store, "a"));
-    assertEquals(await store.listParts(upload, 0, 10), { parts: [], isTruncated: false });
+    assertEquals(await store.listParts(upload, 0, 10), {
+      upload: await store.findUpload(upload),
+      parts: [],
+      isTruncated: false,
+    });
     for (const number of [10_000, 2, 1, 30, 4]) await putPart(store, upload, number, `${number}`);
     const table: readonly (readonly [number, number, number[], boolean])[] = [
       [0, 1000, [1, 2, 4, 30, 10_000], false],

@@ -24,11 +24,7 @@ export const listParts: ObjectHandler = async (call) => {
   const target = uploadTarget(call);
   const marker = parseCount("part-number-marker", findQuery(request, "part-number-marker"), 0);
   const partsMax = parsePartsMax("max-parts", findQuery(request, "max-parts"));
-  // Both begin with the upload's record, so they share a round trip in a cluster.
-  const [upload, { parts, isTruncated }] = await Promise.all([
-    store.findUpload(target),
-    store.listParts(target, marker, partsMax),
-  ]);
+  const { upload, parts, isTruncated } = await store.listParts(target, marker, partsMax);
   const agent = request.headers.get("x-amz-user-agent") ?? request.headers.get("user-agent") ?? "";
   const next = parts.at(-1)?.number ?? (FOLLOWS_ANY_MARKER.test(agent) ? undefined : marker);
   const initiator = ownerMembers(unlessAnonymous(call.caller, upload.initiator));
