@@ -122,7 +122,7 @@ export async function answerPublicAccess(
   const isOpen = services.keyring.forAllRequests !== undefined;
   if (isOpen || hasOpenGrant(withoutBlock(bucket))) {
     for (const action of actions) grants.push(...await listGrants(asking, bucket, action, prefix));
-    if (prefix === "" && !grants.some(isInForce)) grants.push(...await listOthers(asking, bucket));
+    if (!grants.some(isInForce)) grants.push(...await listOthers(asking, bucket, prefix));
   }
   const checksObjects = findQuery(request, "objects") === "true" &&
     await isAllowed(asking, { need: "listAll", actions: ["ListBucketVersions"], bucket: name });
@@ -148,14 +148,17 @@ function hasOpenGrant(bucket: BucketInfo): boolean {
     grantsInForce(bucket, grantsOf(acl, { owner, bucketOwner: owner })).some(isPublicGrant);
 }
 
-/** Returns the first grants in force for the policy actions that `ACTIONS` does not name. */
-async function listOthers(asking: AuthorizationContext, bucket: BucketInfo) {
+/**
+ * Returns the first grants in force for the policy actions that `ACTIONS` does not name. For a
+ * folder, only the actions on objects count.
+ */
+async function listOthers(asking: AuthorizationContext, bucket: BucketInfo, prefix: string) {
   const named: readonly string[] = Object.values(ACTIONS).flat();
   const grants: PublicGrant[] = [];
   for (const name of allActions()) {
     if (grants.length >= OTHER_ACTIONS_SHOWN_MAX) break;
-    if (named.includes(name)) continue;
-    grants.push(...(await listGrants(asking, bucket, "other", "", name)).filter(isInForce));
+    if (named.includes(name) || (prefix !== "" && kindOfAction(name) !== "object")) continue;
+    grants.push(...(await listGrants(asking, bucket, "other", prefix, name)).filter(isInForce));
   }
   return grants;
 }

@@ -234,7 +234,7 @@ export async function testInForce(step, user): Promise<void> {
     const other = textOf(await iam.do("CreateAccessKey", { UserName: "gil" }), "AccessKeyId");
     await iam.do("UpdateAccessKey", { UserName: "gil", AccessKeyId: "gil", Status: "Inactive" });
     await press("Set password");
-    await sees("another access key of this user keep their access");
+    await sees("other access keys keep working, but their sessions and links can end too");
     for (const label of ["New password", "Repeat the password"]) {
       await fill(label, "a new password");
     }
@@ -278,6 +278,68 @@ export async function testInForce(step, user): Promise<void> {
       assertEquals(await works(), true);
     },
   );
+
+  await step(
+    "a service account that outlasts its user's keys is not called suspended",
+    async () => {
+      await iam.do("CreateUser", { UserName: "ria" });
+      await iam.do("CreateAccessKey", { UserName: "ria", AccessKeyId: "ria" });
+      const body = { targetUser: "ria", accessKey: "ria-app", secretKey: SECRET_KEY };
+      await user.minio("PUT add-service-account", body);
+      await user.open("users", "ria");
+      await press("ria");
+      await sees("Service accounts are suspended while");
+      await press("Delete ria", "Delete");
+      await page.waitForSelector('[aria-label="Delete ria"]', { hidden: true });
+      await user.as({ accessKeyId: "ria-app", secretKey: SECRET_KEY }).do("GetCallerIdentity");
+      assertNotMatch(await user.text(), /suspended/i);
+    },
+  );
+
+  await step(
+    "a dialog shows a boundary or a group's state that is newer than its list",
+    async () => {
+      const PermissionsBoundary = "arn:aws:iam::aws:policy/IAMReadOnlyAccess";
+      await user.open("users", "ria");
+      await iam.do("PutUserPermissionsBoundary", { UserName: "ria", PermissionsBoundary });
+      await press("ria");
+      await sees(`The permissions boundary ${PermissionsBoundary} limits this user.`);
+      const setStatus = (status) =>
+        server.must("PUT", `/minio/admin/v3/set-group-status?group=crew&status=${status}`, "");
+      await iam.do("CreateGroup", { GroupName: "crew" });
+      await user.open("groups", "crew");
+      await setStatus("disabled");
+      await press("crew");
+      await sees("This group is disabled");
+      await setStatus("enabled");
+      await press("Delete group", "Delete");
+      await sees(STALE);
+      await setStatus("disabled");
+      await press("Delete");
+      await sees("They regain their other permissions.");
+      await iam.do("GetGroup", { GroupName: "crew" });
+    },
+  );
+
+  await step("a link that an access key signs is not said to end with a password", async () => {
+    await user.open("objects/site/pub/?key=pub/top", "Metadata");
+    await sharePanelObject();
+    await sees("It ends earlier if you lose your own access.");
+  });
+
+  await step("a folder is still public while a rarer action on its objects remains", async () => {
+    await server.must("PUT", "/safe", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    await server.must("PUT", "/safe/pub/a.txt", "a", { "x-amz-object-lock-legal-hold": "OFF" });
+    const document = policy(
+      grant("s3:GetObject", "safe/pub/*"),
+      grant("s3:GetObjectLegalHold", "safe/*"),
+    );
+    await server.must("PUT", "/safe?policy", JSON.stringify(document));
+    await user.open("objects/safe/pub/", "a.txt");
+    await press("More actions", "Public access", "Remove public access");
+    await sees("This is still public. Anyone can use s3:GetObjectLegalHold on safe/pub/");
+    assertEquals(await anonymous("GET", "/safe/pub/a.txt?legal-hold"), 200);
+  });
 
   await step("a grant to all users and an exception for one prefix are named", async () => {
     await server.must("PUT", "/club", "", { "x-amz-acl": "authenticated-read" });

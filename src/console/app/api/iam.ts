@@ -47,6 +47,15 @@ export async function listEntities(kind: "User" | "Group"): Promise<readonly Ent
   })).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
+/** Reads the list of users, so that the dialog needs no further permission. */
+export async function findBoundary(user: string): Promise<string | undefined> {
+  return (await listEntities("User")).find(({ name }) => name === user)?.boundary;
+}
+
+export async function isGroupDisabled(group: string): Promise<boolean> {
+  return (await listEntities("Group")).some(({ name, isDisabled }) => name === group && isDisabled);
+}
+
 export async function createEntity({ kind, name }: Holder): Promise<void> {
   await call(`Create${kind}`, { [`${kind}Name`]: name });
 }

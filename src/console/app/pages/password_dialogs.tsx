@@ -59,8 +59,8 @@ export function SetPasswordDialog(
       {password.fields}
       <UserName name={user} />
       <p class="hint">
-        Devices that signed in with the old password are signed out, and their shared links end.
-        Devices and apps that use another access key of this user keep their access.
+        Devices that signed in with the old password are signed out, and their shared links end. The
+        user's other access keys keep working, but their sessions and links can end too.
       </p>
     </Dialog>
   );

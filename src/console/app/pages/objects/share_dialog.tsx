@@ -1,5 +1,6 @@
 /** A dialog that creates a time-limited link to an object or a folder. */
 
+import { client } from "../../api/client.ts";
 import { folderOf } from "../../api/objects.ts";
 import { share } from "../../api/share.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
@@ -33,8 +34,8 @@ export function ShareDialog({ bucket, path }: { readonly bucket: string; readonl
       {link && (
         <p class="hint">
           Anyone with the link can read {subject} until{" "}
-          {formatDateTime(link.end)}. It ends earlier if your password changes or you lose your own
-          access.
+          {formatDateTime(link.end)}. It ends earlier if you lose your own
+          access{client.session.signIn && " or your password changes"}.
         </p>
       )}
     </Dialog>

@@ -16,6 +16,7 @@ import { Button } from "../../parts/button.tsx";
 import { Fault } from "../../parts/states.tsx";
 import { useEditor } from "../../parts/use_editor.ts";
 import { useLoad } from "../../parts/use_load.ts";
+import { useShown } from "../../parts/use_shown.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
 import { KeyList } from "./key_list.tsx";
@@ -27,8 +28,9 @@ const INLINE_NAME = "console";
 
 const DISABLED = "This group is disabled, so all requests of its members are denied.";
 
-export function UserDialog({ name, boundary }: iam.Entity) {
+export function UserDialog({ name }: iam.Entity) {
   const holder = { kind: "User", name } as const;
+  const { value: boundary } = useLoad(() => iam.findBoundary(name), []);
   return (
     <DetailsDialog name={name}>
       {boundary && <p class="warning">The permissions boundary {boundary} limits this user.</p>}
@@ -53,7 +55,10 @@ async function listGroups() {
     .map(({ name, isDisabled }) => ({ name, description: isDisabled ? DISABLED : "" }));
 }
 
-export function GroupDialog({ name, isDisabled }: iam.Entity) {
+export function GroupDialog({ name }: iam.Entity) {
+  const holder = { kind: "Group", name } as const;
+  const { state: isDisabled, confirm } = useShown(() => iam.isGroupDisabled(name));
+  const remove = () => confirm().then(() => iam.deleteEntity(holder));
   return (
     <DetailsDialog name={name}>
       {isDisabled && (
@@ -67,12 +72,8 @@ export function GroupDialog({ name, isDisabled }: iam.Entity) {
         loadChecked={() => iam.listMembers(name)}
         onChange={(user, isOn) => iam.setMember(name, user, isOn)}
       />
-      <Policies holder={{ kind: "Group", name }} />
-      <DeleteSection
-        noun="group"
-        name={name}
-        remove={() => iam.deleteEntity({ kind: "Group", name })}
-      >
+      <Policies holder={holder} />
+      <DeleteSection noun="group" name={name} remove={remove}>
         The group's Allow and Deny statements will no longer apply. Its users are not deleted.
         {isDisabled && " They regain their other permissions."}
       </DeleteSection>

@@ -41,6 +41,7 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
     reload();
   };
   const password = <SetPasswordDialog {...{ user, guard }} onSet={reload} />;
+  const hasBothKinds = new Set(keys?.map((key) => key.isServiceAccount)).size > 1;
   const Heading = isScreen ? "h2" : "h3";
   return (
     <section aria-busy={keys === undefined && error === undefined}>
@@ -55,7 +56,7 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
       {newKey && <NewKey {...newKey} />}
       <Fault error={error} />
       {keys?.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
-      {keys?.some((key) => key.isServiceAccount) && <p class="hint">{SUSPENSION}</p>}
+      {hasBothKinds && <p class="hint">{SUSPENSION}</p>}
       <ul class="rules keys">
         {keys?.map((key) => {
           const { id, created, isActive, isSuspended, lastUse, lastWrite } = key;

@@ -60,6 +60,7 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: policies.Pol
   const [document, holders = []] = value ?? [];
   const namesOf = (wanted: string) =>
     holders.filter(({ kind }) => kind === wanted).map(({ name }) => name);
+  const remove = () => policies.deletePolicy(arn);
   const roles = namesOf("Role");
   return (
     <DetailsDialog name={name}>
@@ -97,11 +98,7 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: policies.Pol
             </section>
           )}
           {!isBuiltIn && (
-            <DeleteSection
-              noun="policy"
-              name={name}
-              remove={() => policies.deletePolicy(arn)}
-            >
+            <DeleteSection noun="policy" name={name} remove={remove}>
               The policy will be detached from all users, groups and roles, so that neither its
               Allow nor its Deny statements apply. This cannot be undone.
             </DeleteSection>
