@@ -1,12 +1,12 @@
 /** The features that call another service: a webhook and an OpenID provider, both on loopback. */
 
-import { EventEmitter, once } from "node:events";
 import { KiB } from "../../src/base/limits.ts";
 import {
   DISCOVERY,
   openProvider,
   type TestProvider,
 } from "../../tests/support/services/identity_provider.ts";
+import { delay } from "../harness/delay.ts";
 import { singleServers } from "./deployments.ts";
 import type { Suite } from "./operation.ts";
 import { drawPolicy } from "./policies.ts";
@@ -15,12 +15,13 @@ import { atTwoSizes } from "./sizes.ts";
 
 /** The time within which an event must arrive. */
 const EVENT_MS_MAX = 30_000;
+const POLL_MS = 10;
 const RULE = "<NotificationConfiguration><QueueConfiguration>" +
   "<Queue>arn:minio:sqs::BENCH:webhook</Queue><Event>s3:ObjectCreated:*</Event>" +
   "</QueueConfiguration></NotificationConfiguration>";
 
-/** Emits the key of each event that the webhook receives. */
-const delivered = new EventEmitter();
+/** The keys of the events that the webhook has received. */
+const delivered = new Set<string>();
 let provider: TestProvider | undefined;
 
 export const SERVICES: Suite = {
@@ -47,12 +48,11 @@ export const SERVICES: Suite = {
         await session.send("PUT", "", documentFor("notification", RULE));
         const payload = session.payload(KiB);
         // The servers draw the same names, and warm up at the same time.
-        return session.names().map((name) => `${session.subject.name}-${name}`).map((key) => () =>
-          Promise.all([
-            once(delivered, key, { signal: AbortSignal.timeout(EVENT_MS_MAX) }),
-            session.send("PUT", key, { payload }),
-          ])
-        );
+        const keys = session.names().map((name) => `${session.subject.name}-${name}`);
+        return keys.map((key) => async () => {
+          await session.send("PUT", key, { payload });
+          if (key === keys.at(-1)) await untilDelivered(keys);
+        });
       },
     },
     ...atTwoSizes({
@@ -80,7 +80,15 @@ export const SERVICES: Suite = {
 
 async function receiveEvents(request: Request): Promise<Response> {
   if (request.method === "POST") {
-    for (const { s3 } of (await request.json()).Records ?? []) delivered.emit(s3.object.key);
+    for (const { s3 } of (await request.json()).Records ?? []) delivered.add(s3.object.key);
   }
   return new Response();
+}
+
+async function untilDelivered(keys: readonly string[]): Promise<void> {
+  const endMs = performance.now() + EVENT_MS_MAX;
+  while (!keys.every((key) => delivered.has(key))) {
+    if (performance.now() > endMs) throw new Error("the webhook has not received every event");
+    await delay(POLL_MS);
+  }
 }
