@@ -53,7 +53,14 @@ export async function runAction(
     for (const step of planRemovals(name, { input: input.copy(), identities, caller })) {
       // Each step has the budget that it would have as a request of its own.
       const request = { ...call.request, effort: { left: LIMITS.policyStepsMax } };
-      await authorizeStep(step, caller, { ...call, request, identities });
+      await authorizeStep(step, caller, { ...call, request, identities }).catch((error) => {
+        if (!(error instanceof S3Error) || error.code !== "AccessDenied") throw error;
+        // The step's own error names its resource, which the caller may be unable to list.
+        throw accessDenied(
+          `${caller.identity?.name ?? caller.accessKeyId} is not authorized to perform: ` +
+            `iam:${step.name}, which this deletion requires.`,
+        );
+      });
     }
   };
   await authorize(identities, caller);
@@ -64,7 +71,7 @@ export async function runAction(
     // A parameter that only the authorization has read must not count as handled.
     const own = input.copy();
     const context = { caller, nowMs, random, region, isConfigured, findKeyUse };
-    for (const step of planRemovals(name, { input: input.copy(), identities, caller })) {
+    for (const step of planRemovals(name, { input: own, identities, caller })) {
       requireOperation(step.name).run({ ...context, input: step.input, identities, sealSecret });
     }
     const result = action.run({ ...context, input: own, identities, sealSecret });

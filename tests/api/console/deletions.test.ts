@@ -54,6 +54,23 @@ for (const [noun, steps] of Object.entries(STEPS)) {
   });
 }
 
+Deno.test("WithParts accepts true and false, and no other word", async () => {
+  const { admin, names } = await openRichServer();
+  const codes = [];
+  for (const WithParts of ["yes", "false", "true"]) {
+    codes.push((await admin.act("DeleteUser", { ...names.User, WithParts })).code);
+  }
+  assertEquals(codes, ["ValidationError", "DeleteConflict", undefined]);
+  assertEquals((await admin.act("GetUser", names.User)).code, "NoSuchEntity");
+});
+
+Deno.test("a refused step names the permission, but not the user's group", async () => {
+  const { server, names } = await openRichServer();
+  const hal = await makeUser(server, "hal", allow("iam:*"), deny("iam:RemoveUserFromGroup"));
+  const { text } = await hal.act("DeleteUser", { ...names.User, WithParts });
+  assertEquals([text.includes("iam:RemoveUserFromGroup"), text.includes("staff")], [true, false]);
+});
+
 Deno.test("a user can delete the group that permits it, but not themselves", async () => {
   const { admin, ida, read, names } = await openRichServer();
   const before = await read();

@@ -5,7 +5,7 @@
 
 import { membersOf, policyArn } from "../../access/identities/identities.ts";
 import type { ActionCall } from "./action.ts";
-import { Input } from "./input.ts";
+import { Input, invalid } from "./input.ts";
 import { requirePolicy } from "./policies.ts";
 import { conflict, requireNamed } from "./results.ts";
 
@@ -17,12 +17,23 @@ export interface Step {
 
 type Call = Pick<ActionCall, "input" | "identities" | "caller">;
 
-/** Returns the operations that must precede the operation `name`. Throws NoSuchEntity. */
+const PLANS = new Map([
+  ["DeleteUser", planUser],
+  ["DeleteGroup", planGroup],
+  ["DeletePolicy", planPolicy],
+]);
+
+/**
+ * Returns the operations that must precede the operation `name`. Throws NoSuchEntity and
+ * ValidationError.
+ */
 export function planRemovals(name: string, call: Call): Step[] {
-  if (!call.input.has("WithParts")) return [];
-  if (name === "DeleteUser") return planUser(call);
-  if (name === "DeleteGroup") return planGroup(call);
-  return name === "DeletePolicy" ? planPolicy(call) : [];
+  const plan = PLANS.get(name);
+  if (plan === undefined) return [];
+  const value = call.input.get("WithParts") ?? "false";
+  if (value === "" || value === "true") return plan(call);
+  if (value === "false") return [];
+  throw invalid("WithParts must be true, false or empty.");
 }
 
 function planUser({ input, identities, caller }: Call): Step[] {
