@@ -31,7 +31,7 @@ export type PublicAction = keyof typeof ACTIONS | "other";
 
 export interface PublicGrant {
   readonly action: PublicAction;
-  /** The policy action, if `action` is "other". */
+  /** The policy action, if `action` is "other", or if it is "read" but needs a version id. */
   readonly name?: string;
   /** Whether the grant is for every user with credentials, but not for anonymous clients. */
   readonly needsCredentials?: true;
@@ -52,6 +52,8 @@ export interface PublicAccessReport {
   readonly isComplete: boolean;
   /** Whether it is certain that anonymous clients and arbitrary users are granted nothing. */
   readonly isPrivate: boolean;
+  /** Whether a public statement may apply, although no sample has found a grant in force. */
+  readonly mayBePublic: boolean;
 }
 
 /** The policy actions, any of which counts as the public action. */
@@ -130,8 +132,10 @@ export async function answerPublicAccess(
   grants.push(...objects?.grants ?? []);
   const isComplete = objects?.isComplete === true ||
     bucket.settings?.ownership === "BucketOwnerEnforced";
-  const isPrivate = isComplete && !grants.some(isInForce) && !hasOpenGrant(bucket);
-  return { grants, isComplete, isPrivate };
+  const isFound = grants.some(isInForce);
+  const isPrivate = isComplete && !isFound && !hasOpenGrant(bucket);
+  const mayBePublic = !isFound && hasPublicStatement(bucket, prefix);
+  return { grants, isComplete, isPrivate, mayBePublic };
 }
 
 function isInForce({ outcome }: Judgment): boolean {
@@ -146,6 +150,20 @@ function hasOpenGrant(bucket: BucketInfo): boolean {
   const statements = policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
   return (statements.some(isOpenGrant) && !isRestricted(bucket)) ||
     grantsInForce(bucket, grantsOf(acl, { owner, bucketOwner: owner })).some(isPublicGrant);
+}
+
+/** Returns whether a public statement that the block does not override may reach a folder. */
+function hasPublicStatement(bucket: BucketInfo, prefix: string): boolean {
+  const policy = bucket.policy === undefined ? undefined : findPolicy(bucket.policy, bucket.name);
+  if (policy === undefined || isRestricted(bucket)) return false;
+  const folder = `${S3_ARN}${bucket.name}/${prefix}`;
+  const mayReach = (arn: string) => {
+    const wildcard = arn.search(/[*?]|\$\{/);
+    return arn.startsWith(folder) || (wildcard >= 0 && folder.startsWith(arn.slice(0, wildcard)));
+  };
+  const statements = policy.statements
+    .filter(({ resources }) => prefix === "" || resources.isExcept || resources.of.some(mayReach));
+  return isPublic({ ...policy, statements });
 }
 
 /**
@@ -180,15 +198,32 @@ async function listGrants(
       (sign, escaped) => escaped ?? (sign === "?" ? "z" : ANY_NAME),
     );
     if (key !== "" && !isKey(key)) continue;
-    const found = await judge(asking, bucket, { ...asked, key });
+    const found: Omit<PublicGrant, "pattern"> = {
+      ...asked,
+      ...await judgeSample(asking, bucket, { ...asked, key }),
+    };
     const around = grants.findLast((it) =>
       it.pattern.endsWith("*") && pattern.startsWith(it.pattern.slice(0, -1))
     );
     const isSame = found.outcome === (around?.outcome ?? "refused") &&
-      found.needsCredentials === around?.needsCredentials;
-    if (!isSame) grants.push({ ...asked, pattern, ...found });
+      found.needsCredentials === around?.needsCredentials && found.name === (around ?? asked).name;
+    if (!isSame) grants.push({ ...found, pattern });
   }
   return grants;
+}
+
+/** Names the policy action of a read that succeeds only with a version id. */
+async function judgeSample(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  probe: Probe,
+): Promise<Judgment & Pick<PublicGrant, "name">> {
+  const found = await judge(asking, bucket, probe);
+  if (probe.action !== "read" || found.outcome === "refused") return found;
+  const plain = await judge(asking, bucket, { ...probe, action: "other", name: "GetObject" });
+  const isSame = plain.outcome === found.outcome &&
+    plain.needsCredentials === found.needsCredentials;
+  return isSame ? found : { ...found, name: "GetObjectVersion" };
 }
 
 function isOnObjects({ action, name = "" }: Omit<Probe, "key">): boolean {
@@ -230,7 +265,7 @@ async function listObjectGrants(
   asking: AuthorizationContext,
   bucket: BucketInfo,
   prefix: string,
-): Promise<Omit<PublicAccessReport, "isPrivate">> {
+): Promise<Pick<PublicAccessReport, "grants" | "isComplete">> {
   const grants: PublicGrant[] = [];
   let checked = 0;
   const query = { prefix, skipsHashing: true };

@@ -260,6 +260,45 @@ Deno.test("a bucket is private only if strangers are granted no action at all", 
   }
 });
 
+Deno.test("a public statement that no sample meets may be public where it reaches", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  const stranger = await makeUser(server, "sam");
+  await admin("PUT", "/site");
+  await admin("PUT", "/site/a/b/one.txt", { body: "1" });
+  const ask = async (prefix) =>
+    JSON.parse((await admin("GET", `/_zs3/public-access?bucket=site&prefix=${prefix}`)).text);
+  const open = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `${ARN}/a/*` };
+  const cases = [
+    [{ StringLike: { "aws:userid": "AIDA*" } }, 200, [true, true, true, false]],
+    [{ StringEquals: { "aws:username": "ann" } }, 403, [false, false, false, false]],
+  ];
+  for (const [Condition, status, expected] of cases) {
+    await admin("PUT", "/site?policy", { body: JSON.stringify(policy({ ...open, Condition })) });
+    assertEquals((await stranger.s3("GET", "/site/a/b/one.txt")).status, status);
+    const reports = await Promise.all(["", "a%2F", "a%2Fb%2F", "c%2F"].map(ask));
+    assertEquals(reports.map(({ mayBePublic }) => mayBePublic), expected);
+  }
+});
+
+Deno.test("a read that needs a version id is reported with its action", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  await admin("PUT", "/site");
+  for (const key of ["top.txt", "a/one.txt"]) await admin("PUT", `/site/${key}`, { body: "1" });
+  const open = (Action, Resource) => ({ Effect: "Allow", Principal: "*", Action, Resource });
+  const rules = policy(open("s3:GetObjectVersion", `${ARN}/*`), open("s3:GetObject", `${ARN}/a/*`));
+  await admin("PUT", "/site?policy", { body: JSON.stringify(rules) });
+  const paths = ["top.txt", "top.txt?versionId=null", "a/one.txt"];
+  const replies = await Promise.all(
+    paths.map((it) => server.as("anonymous")("GET", `/site/${it}`)),
+  );
+  assertEquals(replies.map(({ status }) => status), [403, 200, 200]);
+  const { grants } = JSON.parse((await admin("GET", "/_zs3/public-access?bucket=site")).text);
+  const found = grants.map(({ pattern, name }) => [pattern, name]);
+  assertEquals(found, [["*", "GetObjectVersion"], ["a/*", undefined]]);
+});
+
 Deno.test("only a caller who may read the policy gets the report", async () => {
   const server = await openTestServer();
   await server.as("admin")("PUT", "/site");

@@ -224,7 +224,8 @@ export async function testInForce(step, user): Promise<void> {
     await user.open("groups", "Disabled");
     await user.open("users", "gil");
     await press("gil");
-    await sees("This group is disabled, so all requests of its members are denied.");
+    await sees("This group is disabled, so its members have no permissions.");
+    assertNotMatch((await gil.s3("GET", "/")).text, /<Bucket>/);
     assertEquals((await gil.s3("GET", "/site")).status, 403);
     assertEquals(await page.$$eval("dialog :checked", (all) => all.length), 1);
     assertNotMatch(await iam.do("ListGroupsForUser", { UserName: "gil" }), /staff/);
@@ -339,6 +340,18 @@ export async function testInForce(step, user): Promise<void> {
     await press("More actions", "Public access", "Remove public access");
     await sees("This is still public. Anyone can use s3:GetObjectLegalHold on safe/pub/");
     assertEquals(await anonymous("GET", "/safe/pub/a.txt?legal-hold"), 200);
+  });
+
+  await step("a grant that no sample meets, or that needs a version id, is shown", async () => {
+    const put = (statement) =>
+      server.must("PUT", "/safe?policy", JSON.stringify(policy(statement)));
+    const Condition = { StringLike: { "aws:userid": "AIDA*" } };
+    await put(grant("s3:GetObject", "safe/*", { Condition }));
+    await user.open("settings/safe", "This may be public");
+    await user.open("", "Public access unknown");
+    await put(grant("s3:GetObjectVersion", "safe/*"));
+    await user.open("settings/safe", "Anyone can use s3:GetObjectVersion on safe/");
+    assertEquals(await anonymous("GET", "/safe/pub/a.txt"), 403);
   });
 
   await step("a grant to all users and an exception for one prefix are named", async () => {

@@ -518,6 +518,7 @@ export async function testStalePages(step, user): Promise<void> {
 
   await step("a new password is reported although the next sign-in fails", async () => {
     const chosen = "another password for mia";
+    await user.iam.do("CreateAccessKey", { UserName: "mia", AccessKeyId: "mia-phone" });
     await press("Close", "Change password");
     await fill("Current password or secret key", Password);
     for (const label of ["New password", "Repeat the password"]) await fill(label, chosen);
@@ -529,6 +530,7 @@ export async function testStalePages(step, user): Promise<void> {
       document.querySelector("dialog [type=submit]").click();
     });
     await sees("Your password has changed. Sign in with the new one.");
+    await sees("These access keys remain: mia-phone.");
     await signIn(chosen);
     await page.waitForSelector('[aria-label="Sign out"]');
     await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);

@@ -29,9 +29,9 @@ export function isInForce({ outcome }: PublicGrant): boolean {
   return outcome === "allowed" || outcome === "conditional";
 }
 
-/** Returns whether every anonymous client can use a grant. */
-export function isForAnyone({ outcome, needsCredentials }: PublicGrant): boolean {
-  return outcome === "allowed" && !needsCredentials;
+/** Returns whether every anonymous client can use a grant with a plain request. */
+export function isForAnyone({ outcome, needsCredentials, name }: PublicGrant): boolean {
+  return outcome === "allowed" && !needsCredentials && name === undefined;
 }
 
 /**

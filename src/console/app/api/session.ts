@@ -34,7 +34,7 @@ export type Ending =
   /** The user signed out, but the server could not be told. */
   | { readonly kind: "unconfirmed" }
   /** The user changed the password, and the sign-in with the new one failed. */
-  | { readonly kind: "passwordChanged" }
+  | { readonly kind: "passwordChanged"; readonly warning: string | undefined }
   | { readonly kind: "signedOut"; readonly signOutUrl: string | undefined };
 
 /** Several consoles can share an origin under different paths. */
@@ -71,7 +71,7 @@ export function saveSession(session: Session): void {
 /**
  * Discards the credentials and reloads the page, so that no data of the session stays in memory.
  */
-export function endSession(session: Session, kind: Ending["kind"]): void {
+export function endSession(session: Session, kind: Ending["kind"], warning?: string): void {
   if (ending !== undefined) return;
   ending = kind;
   for (const name of Object.keys(sessionStorage)) {
@@ -83,7 +83,10 @@ export function endSession(session: Session, kind: Ending["kind"]): void {
   }
   const { signOn, signIn } = session;
   if ((signOn ?? signIn) !== undefined || kind === "passwordChanged") {
-    sessionStorage.setItem(ENDING, JSON.stringify({ kind, signOutUrl: signOn?.signOutUrl }));
+    sessionStorage.setItem(
+      ENDING,
+      JSON.stringify({ kind, warning, signOutUrl: signOn?.signOutUrl }),
+    );
   }
   // After an expiry, the user returns to the same screen.
   if (kind !== "expired") history.replaceState(null, "", `${SERVER.basePath}/`);

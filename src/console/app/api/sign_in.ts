@@ -11,8 +11,8 @@ export interface PasswordChange {
   readonly accessKey: string;
   /** Whether that access key is active. Setting a password does not activate it. */
   readonly isActive: boolean;
-  /** The user's other active access keys, which the change does not affect. */
-  readonly otherKeys: readonly string[];
+  /** A warning that names the user's other active access keys, if there are any. */
+  readonly warning: string | undefined;
 }
 
 /** Verifies typed credentials, and exchanges them for temporary ones if the server offers that. */
@@ -62,10 +62,11 @@ export async function changePassword(
   const accessKeyId = keyOf(session);
   const signer = new Client({ accessKeyId, secretAccessKey: current });
   const result = await call("SetPassword", { Password, Device: deviceOf(accessKeyId) }, signer);
+  const change = parseChange(result);
   const typed = { accessKeyId, secretAccessKey: Password };
   return await signIn(typed, session.signIn?.stays ?? false).then(
-    (renewed) => ({ ...parseChange(result), session: renewed }),
-    () => void endSession(session, "passwordChanged"),
+    (renewed) => ({ ...change, session: renewed }),
+    () => void endSession(session, "passwordChanged", change.warning),
   );
 }
 
@@ -95,7 +96,11 @@ function parseChange(result: Element): PasswordChange {
   const others = childOf(result, "OtherAccessKeys")?.children ?? [];
   const otherKeys = Array.from(others, ({ textContent }) => textContent ?? "");
   const isActive = textOf(result, "Status") !== "Inactive";
-  return { accessKey: textOf(result, "AccessKeyId"), isActive, otherKeys };
+  const warning = otherKeys.length === 0
+    ? undefined
+    : `These access keys remain: ${otherKeys.join(", ")}. Whoever has one keeps access until an ` +
+      "administrator deactivates or deletes it.";
+  return { accessKey: textOf(result, "AccessKeyId"), isActive, warning };
 }
 
 function parseCredentials(credentials: Element | undefined): Session {

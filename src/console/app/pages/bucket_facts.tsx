@@ -7,7 +7,7 @@ import { isInForce, readPublicAccess } from "../api/in_force.ts";
 import { textAt } from "../api/xml.ts";
 import { formatBytes } from "../parts/format.ts";
 
-/** A fact is "unknown" if its request failed or was refused. */
+/** A fact is "unknown" if its request failed or was refused, or if the server cannot decide it. */
 export interface BucketFacts {
   readonly isPublic: boolean | "unknown";
   readonly isVersioned: boolean | "unknown";
@@ -19,7 +19,8 @@ export async function readFacts(bucket: string): Promise<BucketFacts> {
   const read = <Fact,>(name: SettingName, parse: (document: string | undefined) => Fact) =>
     readSetting(bucket, name).then(parse).catch(() => "unknown" as const);
   const [isPublic, isVersioned, quotaBytes] = await Promise.all([
-    readPublicAccess(bucket, "", false).then(({ grants }) => grants.some(isInForce))
+    readPublicAccess(bucket, "", false)
+      .then(({ grants, mayBePublic }) => mayBePublic ? "unknown" as const : grants.some(isInForce))
       .catch(() => "unknown" as const),
     read("versioning", (versioning) => textAt(versioning, "Status") === "Enabled"),
     read("quota", (quota) => Number(textAt(quota, "StorageQuota"))),

@@ -8,6 +8,10 @@ import { Dialog } from "../parts/dialog.tsx";
 import { Field, useField } from "../parts/field.tsx";
 import { notify, warn } from "../parts/notices.tsx";
 
+const EFFECT = "Devices that signed in with the old password are signed out, and their shared " +
+  "links end. Apps that use it need the new one. The user's other access keys keep working, but " +
+  "their sessions and links can end too.";
+
 export function ChangePasswordDialog(
   { onSignIn }: { readonly onSignIn: (session: Session) => void },
 ) {
@@ -19,7 +23,7 @@ export function ChangePasswordDialog(
     if (change === undefined) return;
     onSignIn(change.session);
     notify("Password changed");
-    warnOfKeys(change.otherKeys);
+    if (change.warning) warn(change.warning);
   };
   return (
     <Dialog title="Change password" action="Change" isDisabled={current === ""} onSubmit={submit}>
@@ -32,10 +36,7 @@ export function ChangePasswordDialog(
       />
       <UserName name={user} />
       {password.fields}
-      <p class="hint">
-        Devices that signed in with the old password are signed out, your shared links stop working,
-        and your S3 apps need the new password. Your other access keys keep working.
-      </p>
+      <p class="hint">{EFFECT}</p>
     </Dialog>
   );
 }
@@ -47,21 +48,18 @@ export function SetPasswordDialog(
   const submit = async () => {
     const chosen = password.require(user);
     await guard();
-    const { accessKey, isActive, otherKeys } = await setPassword(user, chosen);
+    const { accessKey, isActive, warning } = await setPassword(user, chosen);
     const done = `Set the password for the user name ${accessKey}`;
     if (isActive) notify(done);
     else warn(`${done}, but that access key is inactive. Activate it to let the user sign in.`);
-    warnOfKeys(otherKeys);
+    if (warning) warn(warning);
     onSet();
   };
   return (
     <Dialog title={`Set the password of ${user}`} action="Set" onSubmit={submit}>
       {password.fields}
       <UserName name={user} />
-      <p class="hint">
-        Devices that signed in with the old password are signed out, and their shared links end. The
-        user's other access keys keep working, but their sessions and links can end too.
-      </p>
+      <p class="hint">{EFFECT}</p>
     </Dialog>
   );
 }
@@ -87,14 +85,6 @@ export function useNewPassword(label = "New password", advice = "") {
       </>
     ),
   };
-}
-
-function warnOfKeys(keys: readonly string[]): void {
-  if (keys.length === 0) return;
-  warn(
-    `These access keys remain: ${keys.join(", ")}. Whoever has one keeps access until an ` +
-      "administrator deactivates or deletes it.",
-  );
 }
 
 /** Tells a password manager whose password the form sets. */

@@ -31,18 +31,20 @@ const VERBS = {
   configure: "change the settings of",
 };
 
+const UNDECIDED = "This may be public: the bucket policy has a statement for everyone.";
+
 interface ReportProps {
   readonly bucket: string;
   readonly report: PublicAccessReport;
 }
 
 export function PublicAccess({ bucket, report }: ReportProps) {
-  const { grants, isComplete, isPrivate } = report;
+  const { grants, isComplete, isPrivate, mayBePublic } = report;
   return (
     <div class="public-access">
       {grants.some(isInForce)
         ? <span class="badge">Public</span>
-        : <p>{isPrivate ? "Private" : "No public access was found"}</p>}
+        : <p>{isPrivate ? "Private" : mayBePublic ? UNDECIDED : "No public access was found"}</p>}
       <ul>{describeGrants(bucket, grants).map((text) => <li key={text}>{text}</li>)}</ul>
       {!isComplete && <p class="hint">The ACLs of some objects were not checked.</p>}
     </div>
@@ -59,7 +61,7 @@ export function CurrentAccess(props: { bucket: string; prefix: string; policy: u
 
 function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {
   return grants.map(({ action, name, pattern, outcome, source, needsCredentials }) => {
-    const verb = action === "other" ? `use s3:${name} on` : VERBS[action];
+    const verb = action === "other" || name ? `use s3:${name} on` : VERBS[action];
     const exact = action === "list" && !/[*?]/.test(pattern) ? " with exactly this prefix" : "";
     const what = `${verb} ${pathOfGrant(bucket, pattern)}${exact}`;
     const who = needsCredentials ? "Any signed-in user" : "Anyone";
@@ -82,10 +84,11 @@ export function pathOfGrant(bucket: string, pattern: string): string {
  * Warns of the public access that remains after a removal, and returns whether there may be any.
  */
 export async function warnIfPublic(bucket: string, prefix: string): Promise<boolean> {
-  const { grants, isComplete } = await readPublicAccess(bucket, prefix, true);
+  const { grants, isComplete, mayBePublic } = await readPublicAccess(bucket, prefix, true);
   const remaining = describeGrants(bucket, grants.filter(isInForce));
   const advice = "To end that, change Policy or Block in the bucket's settings.";
   if (remaining.length > 0) warn(`This is still public. ${remaining.join(" ")} ${advice}`);
+  else if (mayBePublic) warn(`${UNDECIDED} ${advice}`);
   else if (!isComplete) warn(`Objects may still be public through their own ACLs. ${advice}`);
-  return remaining.length > 0 || !isComplete;
+  return remaining.length > 0 || mayBePublic || !isComplete;
 }

@@ -106,6 +106,7 @@ export function SignIn({ onSignIn }: SignInProps) {
           Sign in to zs3
         </h1>
         {ending && <p class="ending" role="status">{ENDINGS[ending.kind]}</p>}
+        {ending?.kind === "passwordChanged" && ending.warning && <p>{ending.warning}</p>}
         {SERVER.provider && <SignOn onSignIn={onSignIn} ending={ending} />}
         {usesKeys ? keyFields : (
           <LinkButton onPress={() => setUsesKeys(true)}>

@@ -219,11 +219,10 @@ async function findPublicWarnings(
     `The source is public: ${listNames(ended)}. Its public access will be removed, and does ` +
       "not follow the objects.",
     to.length > 0 &&
-    `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
+    `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL may be ` +
       "able to read it.",
     to.length === 0 && mayBePublic &&
-    `The destination may be public: the policy of ${targets.bucket} allows public reads under ` +
-      "a condition or for a pattern of names.",
+    `The destination may be public: the policy of ${targets.bucket} has a statement for everyone.`,
     left.length > 0 &&
     `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
       "stays with the old name, and applies to any object that is stored there later.",
@@ -265,7 +264,7 @@ async function findPublicPaths({ bucket, keys }: BucketKeys) {
     })
     .filter(({ start }) => keys.some((key) => `${bucket}/${key}`.startsWith(start)));
   const folders = grants.filter(({ isFolder }) => isFolder).map(({ start }) => start);
-  return { folders, mayBePublic: grants.length > 0 };
+  return { folders, mayBePublic: grants.length > 0 || report?.mayBePublic === true };
 }
 
 /** Lets a copy proceed without a check that the user may not make, or that the server lacks. */

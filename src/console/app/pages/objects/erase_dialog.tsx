@@ -38,7 +38,7 @@ export function EraseDialog({ selection: { bucket, entries }, onChange }: Select
     >
       <PreviewStatus error={error}>
         {preview && (hasPast
-          ? "Deleted, moved and replaced content is erased from all copies. This cannot be undone."
+          ? "Deleted, moved and replaced content is erased from these copies. This cannot be undone."
           : "No earlier content was found in a copy.")}
       </PreviewStatus>
       {shown && <Findings report={shown} verb={result ? "Erased" : "Erases"} />}

@@ -53,7 +53,7 @@ export function VerifyDialog({ url, hasSettings, buckets }: VerifyDialogProps) {
     <TaskDialog title="Verify this copy?" action="Verify" onSubmit={submit}>
       <p class="key">{url}</p>
       <p>
-        The server reads the whole copy back, and sends damaged objects again. A provider may charge
+        The server reads the copy back, and tries to repair damaged objects. A provider may charge
         for that traffic. Keep this tab open.
       </p>
     </TaskDialog>

@@ -9,11 +9,10 @@ import { type Cells, Table } from "../../parts/table.tsx";
 import { formatAge } from "./time.tsx";
 
 const MEANINGS = {
-  Online: "The node is a full member and serves requests.",
+  Online: "The node is a full member, and can be reached.",
   Joining: "The node is copying its share of the metadata. Keep all nodes running meanwhile.",
   Leaving: "The node is being removed, and the other nodes are taking over its data.",
-  Unreachable:
-    "The node does not answer. Unless it returns in time, the other nodes replace its copies.",
+  Unreachable: "The node does not answer. If enough nodes remain, they can replace its copies.",
   Incompatible: "The node is running but rejects this node. The list of problems says why.",
 } as const;
 

@@ -26,13 +26,14 @@ import { PolicyEditor } from "./policy_editor.tsx";
 /** The name of the inline policy that the console creates. Other clients choose their own. */
 const INLINE_NAME = "console";
 
-const DISABLED = "This group is disabled, so all requests of its members are denied.";
+const DISABLED = "This group is disabled, so its members have no permissions.";
 
 export function UserDialog({ name }: iam.Entity) {
   const holder = { kind: "User", name } as const;
-  const { value: boundary } = useLoad(() => iam.findBoundary(name), []);
+  const { value: boundary, error } = useLoad(() => iam.findBoundary(name), []);
   return (
     <DetailsDialog name={name}>
+      <Fault error={error} />
       {boundary && <p class="warning">The permissions boundary {boundary} limits this user.</p>}
       <KeyList user={name} />
       <Folders holder={holder} />
@@ -57,10 +58,11 @@ async function listGroups() {
 
 export function GroupDialog({ name }: iam.Entity) {
   const holder = { kind: "Group", name } as const;
-  const { state: isDisabled, confirm } = useShown(() => iam.isGroupDisabled(name));
+  const { state: isDisabled, error, confirm } = useShown(() => iam.isGroupDisabled(name));
   const remove = () => confirm().then(() => iam.deleteEntity(holder));
   return (
     <DetailsDialog name={name}>
+      <Fault error={error} />
       {isDisabled && (
         <p class="fault">
           {DISABLED} Enable it with <code>mc admin group enable</code>.
