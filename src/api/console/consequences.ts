@@ -110,7 +110,8 @@ async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
   for await (const versions of allVersions(store, name, { skipsHashing: true })) {
     for (const [at, version] of versions.entries()) {
       const { key, versionId, modifiedMs } = infoOf(version);
-      const actions = [bucket.versioning === undefined ? "DeleteObject" : "DeleteObjectVersion"];
+      // The console deletes by version ID, which is "null" in a bucket without versioning.
+      const actions = ["DeleteObjectVersion"];
       await requireAccess(asking, { need: "write", actions, bucket: name, key, versionId });
       total.newestMs = Math.max(total.newestMs, modifiedMs);
       if (version.kind !== "object") continue;

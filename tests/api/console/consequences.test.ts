@@ -1,6 +1,7 @@
 /** Compares the announced consequences of an action with what the server then does. */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { allow, makeUser } from "../../support/clients/actions.ts";
 import { openTestServer, texts } from "../../support/clients/s3_client.ts";
 import { runJob } from "../../support/stores/run_job.ts";
 
@@ -54,6 +55,20 @@ Deno.test("a user learns nothing about a bucket that the user may not change", a
   for (const action of ["deleteBucket", "accept", "evict", "expire", "delete"]) {
     assertEquals((await ask({ action }, "alice")).status, 403, action);
   }
+});
+
+Deno.test("a bucket without versioning is not half deleted for lack of a permission", async () => {
+  const { server, put } = await openBucket();
+  for (const key of "ab") await put(key);
+  const denial = { ...allow("s3:DeleteObjectVersion", "arn:aws:s3:::docs/b"), Effect: "Deny" };
+  const hal = await makeUser(server, "hal", allow("s3:*"), denial);
+  assertEquals((await hal.s3("DELETE", "/docs/b?versionId=null")).status, 403);
+  const body = JSON.stringify({ bucket: "docs", action: "deleteBucket" });
+  const { status, text } = await hal.s3("POST", "/_zs3/consequences", body, {
+    "x-zs3-command": "1",
+  });
+  assertEquals(status, 403);
+  assertStringIncludes(text, "s3:DeleteObjectVersion for docs/b");
 });
 
 Deno.test("writes to a busy bucket do not prevent eviction or a lower limit", async () => {
