@@ -15,9 +15,9 @@ import { allVersions } from "../../store/all_versions.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { allActions, kindOfAction } from "../access/actions/action_names.ts";
-import { isOpenGrant, isPublic } from "../access/policy/evaluate.ts";
+import { isOpenGrant, isPublic, matchesAction } from "../access/policy/evaluate.ts";
 import { findPolicy } from "../access/policy/policy_cache.ts";
-import { S3_ARN } from "../access/policy/policy.ts";
+import { S3_ARN, type Statement } from "../access/policy/policy.ts";
 import type { AdminRequest } from "../admin/admin_request.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import type { Caller } from "../auth/keyring.ts";
@@ -161,9 +161,19 @@ function hasPublicStatement(bucket: BucketInfo, prefix: string): boolean {
     const wildcard = arn.search(/[*?]|\$\{/);
     return arn.startsWith(folder) || (wildcard >= 0 && folder.startsWith(arn.slice(0, wildcard)));
   };
-  const statements = policy.statements
-    .filter(({ resources }) => prefix === "" || resources.isExcept || resources.of.some(mayReach));
+  const statements = policy.statements.filter((it) =>
+    prefix === "" || it.resources.isExcept || it.resources.of.some(mayReach) ||
+    listsAllFolders(it)
+  );
   return isPublic({ ...policy, statements });
+}
+
+/** Returns whether a statement is about listings of the bucket, whatever their prefix. */
+function listsAllFolders({ actions, resources, conditions }: Statement): boolean {
+  const effort = { left: LIMITS.policyStepsMax };
+  return resources.of.some((arn) => !arn.includes("/")) &&
+    !conditions.some(({ fact }) => isPrefixFact(fact)) &&
+    ACTIONS.list.some((name) => matchesAction(actions, `s3:${name}`, effort));
 }
 
 /**

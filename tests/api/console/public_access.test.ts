@@ -3,7 +3,7 @@
 /** Compares the report on public access with real requests, for generated settings. */
 
 import { assert, assertEquals } from "@std/assert";
-import { makeUser, policy } from "../../support/clients/actions.ts";
+import { allow, makeUser, policy } from "../../support/clients/actions.ts";
 import { openTestServer } from "../../support/clients/s3_client.ts";
 import { firstSeeds, seedsToRun, USES_FIXED_SEEDS } from "../../support/random_work.ts";
 import { SeededRandom } from "../../support/seed.ts";
@@ -278,6 +278,26 @@ Deno.test("a public statement that no sample meets may be public where it reache
     assertEquals((await stranger.s3("GET", "/site/a/b/one.txt")).status, status);
     const reports = await Promise.all(["", "a%2F", "a%2Fb%2F", "c%2F"].map(ask));
     assertEquals(reports.map(({ mayBePublic }) => mayBePublic), expected);
+  }
+});
+
+Deno.test("a public listing that no sample meets may be public in every folder", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  const stranger = await makeUser(server, "sam");
+  await admin("PUT", "/site");
+  const users = { "aws:userid": "AIDA*" };
+  const cases = [
+    ["s3:ListBucket", users, true],
+    ["s3:ListBucket", { ...users, "s3:prefix": "b/*" }, false],
+    ["s3:GetBucketLocation", users, false],
+  ];
+  for (const [Action, StringLike, isListed] of cases) {
+    const open = { ...allow(Action, ARN), Principal: "*", Condition: { StringLike } };
+    await admin("PUT", "/site?policy", { body: JSON.stringify(policy(open)) });
+    assertEquals((await stranger.s3("GET", "/site?prefix=a%2F")).status === 200, isListed);
+    const { text } = await admin("GET", "/_zs3/public-access?bucket=site&prefix=a%2F");
+    assertEquals(JSON.parse(text).mayBePublic, isListed);
   }
 });
 
