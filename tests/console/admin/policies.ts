@@ -64,6 +64,13 @@ export async function testPolicies(screens: AdminVisit): Promise<void> {
     await visit.sees('"s3:GetObjects" is not an S3 action');
     await type("Document", JSON.stringify(policy(allow("s3:GetObject"))));
     await press("Save policy");
+    await visit.sees("Saving permanently deletes v1");
+    await admin.do("SetDefaultPolicyVersion", { PolicyArn, VersionId: "v4" });
+    await visit.press("Delete and save");
+    await visit.sees("changed elsewhere in the meantime");
+    assertEquals(await listVersions(), ["v5", "v4", "v3", "v2", "v1"]);
+    await press("Save policy");
+    await visit.press("Delete and save");
     await visit.sees("Saved");
     assertEquals(await listVersions(), ["v6", "v5", "v4", "v3", "v2"]);
     assertEquals(await tryListing(ann), "AccessDenied");

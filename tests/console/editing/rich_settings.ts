@@ -82,6 +82,19 @@ export async function testRichSettings(step, user): Promise<void> {
     assertEquals((await user.read("/rich?cors")).match(/<CORSRule>/g).length, 1);
   });
 
+  await step("the last CORS rule is removed only after a question", async () => {
+    const remove = "Remove: https://b.example: GET, cached for 60 s";
+    await user.open("settings/rich", "https://b.example");
+    await press("ChangeCORS", remove);
+    await sees("Without a rule, every origin is allowed.");
+    await press("Cancel");
+    await seesDialogs(1);
+    await has("/rich?cors", "https://b.example");
+    await press(remove, "Remove");
+    await sees("Any origin");
+    assertEquals((await server.send("GET", "/rich?cors")).status, 404);
+  });
+
   await step("a Deny with a misspelled action is not saved", async () => {
     const Resource = "arn:aws:s3:::rich/*";
     const Statement = { Effect: "Deny", Principal: "*", Action: "s3:DeleteObjects", Resource };

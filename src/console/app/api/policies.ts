@@ -1,5 +1,6 @@
 /** Manages IAM's managed and inline policies. */
 
+import { isSame } from "../forms/form.ts";
 import type { Source } from "../parts/use_editor.ts";
 import { call, list, type Parameters, WITH_PARTS } from "./iam_call.ts";
 import { hasCode } from "./server_error.ts";
@@ -27,6 +28,8 @@ export interface InlinePolicy {
   readonly document: string;
 }
 
+type Confirm = (warnings: readonly string[]) => Promise<boolean>;
+
 /** IAM's limit on the versions of a managed policy. */
 const VERSIONS_MAX = 5;
 
@@ -50,8 +53,10 @@ export async function createPolicy(
   await call("CreatePolicy", parameters);
 }
 
-export function managedPolicySource(arn: string): Source<string> {
-  return { id: arn, read: () => readPolicy(arn), write: (policy) => writePolicy(arn, policy) };
+/** `confirm` asks the user before a write deletes a version. */
+export function managedPolicySource(arn: string, confirm: Confirm): Source<string> {
+  const write = (policy: string) => writePolicy(arn, policy, confirm);
+  return { id: arn, read: () => readPolicy(arn), write };
 }
 
 /** The document is "" if the holder has no inline policy with this name. */
@@ -73,16 +78,23 @@ export async function readPolicy(arn: string): Promise<string> {
   return decodeURIComponent(textOf(childOf(version, "PolicyVersion"), "Document"));
 }
 
-/** Puts a new version into effect. Deletes the oldest unused version if there is no room. */
-async function writePolicy(arn: string, document: string): Promise<void> {
+/** Puts a new version into effect. Offers to delete the oldest unused one if there is no room. */
+async function writePolicy(arn: string, document: string, confirm: Confirm): Promise<void> {
   const parameters = { PolicyArn: arn, PolicyDocument: document, SetAsDefault: "true" };
   try {
     await call("CreatePolicyVersion", parameters);
   } catch (error) {
     // The server validates the document first, so an invalid one never costs a version.
     if (!hasCode(error, "LimitExceeded")) throw error;
-    const oldest = (await listUnusedVersions(arn))[VERSIONS_MAX - 2];
+    const unused = await listUnusedVersions(arn);
+    const oldest = unused[VERSIONS_MAX - 2];
     if (oldest === undefined) throw error;
+    const warning = `A policy has at most ${VERSIONS_MAX} versions. Saving permanently deletes ` +
+      `${oldest}, the oldest that is not in effect.`;
+    if (!await confirm([warning])) throw new Error("Nothing was saved.");
+    if (!isSame(unused, await listUnusedVersions(arn))) {
+      throw new Error("The policy was changed elsewhere in the meantime, so nothing was saved.");
+    }
     await call("DeletePolicyVersion", { PolicyArn: arn, VersionId: oldest });
     await call("CreatePolicyVersion", parameters);
   }

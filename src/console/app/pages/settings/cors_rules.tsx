@@ -6,15 +6,15 @@ import { node, splitList, textIn } from "../../forms/xml_tree.ts";
 import { Field } from "../../parts/field.tsx";
 import { describeWith, ruleSetting } from "./rule_setting.tsx";
 
+const LOCAL = "Only pages on localhost, because the server has the default credentials";
 const DEFAULTS = { methods: "GET, HEAD", headers: "*", exposed: "ETag" };
 
 export const CORS = ruleSetting({
   name: "cors",
   title: "CORS",
   hint: "The origins that may access this bucket from a browser.",
-  none: SERVER.usesDefaultKeys
-    ? "Only pages on localhost, because the server has the default credentials"
-    : "Any origin",
+  none: SERVER.usesDefaultKeys ? LOCAL : "Any origin",
+  lastRuleWarning: SERVER.usesDefaultKeys ? "" : "Without a rule, every origin is allowed.",
   form: CORS_FORM,
   create: () => CORS_FORM.write(node("CORSRule"), DEFAULTS),
   describe(rule) {

@@ -12,6 +12,7 @@ import { Button } from "../../parts/button.tsx";
 import { Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { EditorDialog, type QuestionProps } from "../../parts/editor_dialog.tsx";
 import { Fault } from "../../parts/states.tsx";
+import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { type Editor, useEditor } from "../../parts/use_editor.ts";
 import { useShown } from "../../parts/use_shown.ts";
 import type { EditorProps, SettingKind } from "./setting.tsx";
@@ -20,6 +21,7 @@ interface RuleKind extends Pick<SettingKind, "title" | "hint"> {
   readonly name: XmlSetting;
   /** The text to show when there are no rules. */
   readonly none: string;
+  readonly lastRuleWarning?: string;
   readonly form: Form<Tree>;
   /** Returns the rule from which a new one starts. */
   readonly create: () => Tree;
@@ -44,7 +46,10 @@ function RulesDialog({ kind, bucket, onSaved }: RulesProps) {
   const [source] = useState(() => settingSource(bucket, kind.name));
   const { state: root, error, confirm, refresh } = useShown(source.read);
   const props = { kind, bucket, onSaved: () => refresh().then(onSaved) };
+  const [question, ask] = useConfirmation("Remove the last rule?", "Remove");
   const remove = async (rule: Tree) => {
+    const warning = root?.children.length === 1 && kind.lastRuleWarning;
+    if (warning && !await ask([warning])) return;
     await source.write(withoutRule(await confirm(), rule));
     await props.onSaved();
   };
@@ -71,6 +76,7 @@ function RulesDialog({ kind, bucket, onSaved }: RulesProps) {
         ))}
       </ul>
       <DialogButton icon="plus" dialog={<RuleDialog {...props} />}>Add a rule</DialogButton>
+      {question}
     </Dialog>
   );
 }

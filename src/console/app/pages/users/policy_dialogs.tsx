@@ -8,6 +8,7 @@ import { formatPolicy } from "../../forms/policy_forms.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { Fault, Loading } from "../../parts/states.tsx";
+import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
@@ -62,6 +63,7 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: policies.Pol
     holders.filter(({ kind }) => kind === wanted).map(({ name }) => name);
   const remove = () => policies.deletePolicy(arn);
   const roles = namesOf("Role");
+  const [question, confirm] = useConfirmation("Delete a version of the policy?", "Delete and save");
   return (
     <DetailsDialog name={name}>
       {value === undefined && error === undefined && <Loading />}
@@ -76,12 +78,8 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: policies.Pol
                 <pre>{formatPolicy(document)}</pre>
               </section>
             )
-            : (
-              <PolicyEditor
-                label="Document"
-                source={policies.managedPolicySource(arn)}
-              />
-            )}
+            : <PolicyEditor label="Document" source={policies.managedPolicySource(arn, confirm)} />}
+          {question}
           {(["User", "Group"] as const).map((kind) => (
             <Checklist
               key={kind}
