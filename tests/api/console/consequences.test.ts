@@ -50,6 +50,20 @@ Deno.test("an approval of eviction lapses when more files would be deleted", asy
   assertEquals((await evict(await ask({ action: "evict", bytes: 8 }))).status, 200);
 });
 
+Deno.test("eviction does not announce the deletion of locked files", async () => {
+  const { send, ask } = await openBucket();
+  await send("PUT", "/held", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const headers = { "x-amz-object-lock-legal-hold": "ON" };
+  for (const key of "ab") {
+    assertEquals((await send("PUT", `/held/${key}`, { body: "12345", headers })).status, 200);
+  }
+  const announce = async () =>
+    (await ask({ bucket: "held", action: "evict", bytes: 1 })).effects[0];
+  assertStringIncludes(await announce(), "No file is deleted now, because Object Lock");
+  await send("PUT", "/held/c", { body: "12345" });
+  assertStringIncludes(await announce(), "About 1 of 3 files will be deleted now");
+});
+
 Deno.test("a user learns nothing about a bucket that the user may not change", async () => {
   const { ask } = await openBucket();
   for (const action of ["deleteBucket", "accept", "evict", "expire", "delete"]) {

@@ -6,27 +6,31 @@ import { HEADROOM_SHARE } from "../../../jobs/quotas/cache.ts";
 import { allVersions } from "../../../store/all_versions.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
+import { isLocked } from "../../../store/rules/object_lock.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import { Store } from "../../../store/store.ts";
 import { type Announcement, scaleOf } from "../approval.ts";
 import type { Services } from "../call.ts";
 
 export async function announceEviction(
-  services: Pick<Services, "store" | "loadReplication">,
+  services: Pick<Services, "store" | "clock" | "loadReplication">,
   bucket: BucketInfo,
   { bytes: limitBytes, dropsUnsent }: Pick<Quota, "bytes" | "dropsUnsent">,
 ): Promise<Announcement> {
   const { name, settings } = bucket;
   let files = 0;
   let bytes = 0;
+  let locked = 0;
   for await (const versions of allVersions(services.store, name, { skipsHashing: true })) {
     for (const { object } of versions.filter((it) => it.kind === "object")) {
       files++;
       bytes += object.size;
+      if (isLocked(object.meta.lock ?? {}, services.clock.now())) locked++;
     }
   }
   const folder = findServedPath(services.store, name);
-  const lost = Math.ceil(files * (bytes - limitBytes * (1 - HEADROOM_SHARE)) / bytes);
+  const excess = Math.ceil(files * (bytes - limitBytes * (1 - HEADROOM_SHARE)) / bytes);
+  const lost = Math.min(excess, files - locked);
   const evicting = { ...settings, quota: JSON.stringify({ bytes: limitBytes, whenFull: "evict" }) };
   const hasServerTargets = targetsOf(settings).some(({ serverTargetId }) => serverTargetId);
   const replication = hasServerTargets ? await services.loadReplication?.() : undefined;
@@ -36,6 +40,8 @@ export async function announceEviction(
   const immediate = lost > 0
     ? `About ${lost} of ${count(files, "file")} will be deleted now, because ${name} holds ` +
       `${formatBytes(bytes)}, and its limit will be ${formatBytes(limitBytes)}.`
+    : excess > 0
+    ? "No file is deleted now, because Object Lock protects all of them."
     : `No file is deleted now, because ${name} is below the limit.`;
   const lasting = [
     dropsUnsent
