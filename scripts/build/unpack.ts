@@ -14,7 +14,7 @@ export const IMPORT = "zs3Import";
 type Load = (specifier: string) => Promise<unknown>;
 
 /**
- * Source texts by name, each compressed with Brotli and encoded in base64. They are compressed
+ * Source code by name, each compressed with Brotli and encoded in base64. They are compressed
  * separately, so that a command unpacks only the modules that it loads. Each is a function, so that
  * its string is allocated only then.
  */

@@ -113,7 +113,7 @@ export class Cache implements Evictable, Disposable {
     return this.#uploads;
   }
 
-  /** The bytes that a write must make room beside. A recorder drops nothing for mere parts. */
+  /** The bytes that count against a write. A recorder drops no files for uncompleted parts. */
   get #bindingBytes(): number {
     return this.isRecorder ? this.table.totals.bytes : this.bytes;
   }
