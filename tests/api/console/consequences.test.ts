@@ -1,9 +1,13 @@
 /** Compares the announced consequences of an action with what the server then does. */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { systemTimers } from "../../../src/base/async/timers.ts";
+import { silentLog } from "../../../src/base/log.ts";
+import { Quotas } from "../../../src/jobs/quotas/quotas.ts";
 import { allow, makeUser } from "../../support/clients/actions.ts";
 import { openTestServer, texts } from "../../support/clients/s3_client.ts";
 import { runJob } from "../../support/stores/run_job.ts";
+import { TempDir } from "../../support/temp_dir.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -62,6 +66,42 @@ Deno.test("eviction does not announce the deletion of locked files", async () =>
   assertStringIncludes(await announce(), "No file is deleted now, because Object Lock");
   await send("PUT", "/held/c", { body: "12345" });
   assertStringIncludes(await announce(), "About 1 of 3 files will be deleted now");
+});
+
+Deno.test("eviction announces what it deletes around locked versions", async (t) => {
+  const held = { "x-amz-object-lock-legal-hold": "ON" };
+  const cases = [
+    ["small files make room for a large locked one", 100, "About 5 of 6 files", 1, [
+      ["large", 100, held],
+      ...[..."abcde"].map((key) => [key, 2]),
+    ]],
+    ["a locked version protects the newer ones", 1, "About 1 of 4 files", 3, [
+      ["a", 5],
+      ["a", 5, held],
+      ["a", 5],
+      ["a", 5],
+    ]],
+  ];
+  for (const [name, bytes, announced, remaining, files] of cases) {
+    await t.step(name, async () => {
+      const { server, send, ask } = await openBucket();
+      await send("PUT", "/held", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+      for (const [key, size, headers] of files) {
+        await send("PUT", `/held/${key}`, { body: "x".repeat(size), headers });
+      }
+      const { effects } = await ask({ bucket: "held", action: "evict", bytes });
+      const body = `<Quota><StorageQuota>${bytes}</StorageQuota><WhenFull>evict</WhenFull></Quota>`;
+      await send("PUT", "/held?quota", { body });
+      await using temp = await TempDir.make();
+      const { store, clock } = server;
+      const options = { store, clock, folder: temp.path, timers: systemTimers, log: silentLog };
+      await using quotas = new Quotas(options);
+      await runJob(quotas, store);
+      await quotas.maintainCaches({ signal: new AbortController().signal });
+      assertEquals(texts((await send("GET", "/held?versions")).text, "Key").length, remaining);
+      assertStringIncludes(effects[0], announced);
+    });
+  }
 });
 
 Deno.test("a user learns nothing about a bucket that the user may not change", async () => {

@@ -18,19 +18,11 @@ export async function announceEviction(
   { bytes: limitBytes, dropsUnsent }: Pick<Quota, "bytes" | "dropsUnsent">,
 ): Promise<Announcement> {
   const { name, settings } = bucket;
-  let files = 0;
-  let bytes = 0;
-  let locked = 0;
-  for await (const versions of allVersions(services.store, name, { skipsHashing: true })) {
-    for (const { object } of versions.filter((it) => it.kind === "object")) {
-      files++;
-      bytes += object.size;
-      if (isLocked(object.meta.lock ?? {}, services.clock.now())) locked++;
-    }
-  }
+  const { files, bytes, evictableFiles, evictableBytes } = await measure(services, name);
   const folder = findServedPath(services.store, name);
-  const excess = Math.ceil(files * (bytes - limitBytes * (1 - HEADROOM_SHARE)) / bytes);
-  const lost = Math.min(excess, files - locked);
+  const excessBytes = bytes - limitBytes * (1 - HEADROOM_SHARE);
+  const lostShare = excessBytes > 0 ? Math.min(1, excessBytes / evictableBytes) : 0;
+  const lost = Math.ceil(evictableFiles * lostShare);
   const evicting = { ...settings, quota: JSON.stringify({ bytes: limitBytes, whenFull: "evict" }) };
   const hasServerTargets = targetsOf(settings).some(({ serverTargetId }) => serverTargetId);
   const replication = hasServerTargets ? await services.loadReplication?.() : undefined;
@@ -40,7 +32,7 @@ export async function announceEviction(
   const immediate = lost > 0
     ? `About ${lost} of ${count(files, "file")} will be deleted now, because ${name} holds ` +
       `${formatBytes(bytes)}, and its limit will be ${formatBytes(limitBytes)}.`
-    : excess > 0
+    : excessBytes > 0
     ? "No file is deleted now, because Object Lock protects all of them."
     : `No file is deleted now, because ${name} is below the limit.`;
   const lasting = [
@@ -55,6 +47,24 @@ export async function announceEviction(
   // The entries of a cache are expendable already, and do not count at all.
   const scale = isCache(settings) ? 0 : scaleOf(lost);
   return { effects: [immediate, ...lasting], terms: [limitBytes, scale, ...lasting] };
+}
+
+/** Counts a bucket's versions, and those of them that Object Lock leaves to eviction. */
+async function measure({ store, clock }: Pick<Services, "store" | "clock">, bucket: string) {
+  const total = { files: 0, bytes: 0, evictableFiles: 0, evictableBytes: 0 };
+  for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
+    // Eviction deletes a key's versions oldest first, and stops at one that is locked.
+    let isKept = false;
+    for (const { object } of versions.filter((it) => it.kind === "object").reverse()) {
+      total.files++;
+      total.bytes += object.size;
+      isKept ||= isLocked(object.meta.lock ?? {}, clock.now());
+      if (isKept) continue;
+      total.evictableFiles++;
+      total.evictableBytes += object.size;
+    }
+  }
+  return total;
 }
 
 /** Returns the directory that the configuration serves as this bucket, if there is one. */
