@@ -52,7 +52,7 @@ export interface PublicAccessReport {
   readonly isComplete: boolean;
   /** Whether it is certain that anonymous clients and arbitrary users are granted nothing. */
   readonly isPrivate: boolean;
-  /** Whether a public statement may apply, although no sample has found a grant in force. */
+  /** Whether a public statement may apply, although none of its samples was allowed. */
   readonly mayBePublic: boolean;
 }
 
@@ -123,8 +123,11 @@ export async function answerPublicAccess(
   const grants: PublicGrant[] = [];
   const isOpen = services.keyring.forAllRequests !== undefined;
   if (isOpen || hasOpenGrant(withoutBlock(bucket))) {
-    for (const action of actions) grants.push(...await listGrants(asking, bucket, action, prefix));
-    if (!grants.some(isInForce)) grants.push(...await listOthers(asking, bucket, prefix));
+    grants.push(...await listReads(asking, bucket, prefix));
+    for (const action of actions.filter((it) => it !== "read")) {
+      grants.push(...await listGrants(asking, bucket, action, prefix));
+    }
+    grants.push(...await listOthers(asking, bucket, prefix, grants.some(isInForce)));
   }
   const checksObjects = findQuery(request, "objects") === "true" &&
     await isAllowed(asking, { need: "listAll", actions: ["ListBucketVersions"], bucket: name });
@@ -134,7 +137,10 @@ export async function answerPublicAccess(
     bucket.settings?.ownership === "BucketOwnerEnforced";
   const isFound = grants.some(isInForce);
   const isPrivate = isComplete && !isFound && !hasOpenGrant(bucket);
-  const mayBePublic = !isFound && hasPublicStatement(bucket, prefix);
+  const indexes = listPublicStatements(bucket, prefix);
+  const mayBePublic = isFound
+    ? await isAnyUndecided(asking, bucket, prefix, indexes)
+    : indexes.length > 0;
   return { grants, isComplete, isPrivate, mayBePublic };
 }
 
@@ -146,26 +152,73 @@ function isInForce({ outcome }: Judgment): boolean {
  * Returns whether the policy or the bucket's ACL grants anything to everyone, despite the block.
  */
 function hasOpenGrant(bucket: BucketInfo): boolean {
-  const { name, policy, acl, owner } = bucket;
-  const statements = policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
-  return (statements.some(isOpenGrant) && !isRestricted(bucket)) ||
+  const { acl, owner } = bucket;
+  return (statementsOf(bucket).some(isOpenGrant) && !isRestricted(bucket)) ||
     grantsInForce(bucket, grantsOf(acl, { owner, bucketOwner: owner })).some(isPublicGrant);
 }
 
-/** Returns whether a public statement that the block does not override may reach a folder. */
-function hasPublicStatement(bucket: BucketInfo, prefix: string): boolean {
-  const policy = bucket.policy === undefined ? undefined : findPolicy(bucket.policy, bucket.name);
-  if (policy === undefined || isRestricted(bucket)) return false;
+function statementsOf({ name, policy }: BucketInfo): readonly Statement[] {
+  return policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
+}
+
+/** Returns the indexes of the public statements that are not blocked, and may reach a folder. */
+function listPublicStatements(bucket: BucketInfo, prefix: string): readonly number[] {
+  if (isRestricted(bucket)) return [];
+  return statementsOf(bucket)
+    .flatMap((it, at) => isPublic({ statements: [it] }) && reaches(it, bucket, prefix) ? at : []);
+}
+
+/**
+ * Returns whether one of the policy's statements allows none of the samples. Each is sampled with
+ * only the denials, so that another grant cannot hide it.
+ */
+async function isAnyUndecided(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  prefix: string,
+  indexes: readonly number[],
+): Promise<boolean> {
+  const statements = statementsOf(bucket);
+  const document = JSON.parse(bucket.policy ?? "{}");
+  for (const index of indexes) {
+    const Statement = [document.Statement].flat()
+      .filter((_, at) => at === index || !statements[at]?.isAllow);
+    const policy = JSON.stringify({ ...document, Statement });
+    if (!await allowsSample(asking, { ...bucket, acl: "private", policy }, prefix)) return true;
+  }
+  return false;
+}
+
+/** Returns whether the policy allows a sample of any action in a folder. */
+async function allowsSample(asking: AuthorizationContext, bucket: BucketInfo, prefix: string) {
+  for (const name of listOpenActions(bucket)) {
+    const grants = ACTIONS.list.some((it) => it === name)
+      ? await listGrants(asking, bucket, "list", prefix)
+      : await listGrants(asking, bucket, "other", prefix, name);
+    if (grants.some(isInForce)) return true;
+  }
+  return false;
+}
+
+/** Returns the policy actions that a statement for everyone names. */
+function listOpenActions(bucket: BucketInfo): string[] {
+  const open = statementsOf(bucket).filter(isOpenGrant);
+  return [...allActions()].filter((name) =>
+    open.some(({ actions }) =>
+      matchesAction(actions, `s3:${name}`, { left: LIMITS.policyStepsMax })
+    )
+  );
+}
+
+/** Returns whether a statement may apply to a folder's objects or to its listing. */
+function reaches(statement: Statement, bucket: BucketInfo, prefix: string): boolean {
   const folder = `${S3_ARN}${bucket.name}/${prefix}`;
   const mayReach = (arn: string) => {
     const wildcard = arn.search(/[*?]|\$\{/);
     return arn.startsWith(folder) || (wildcard >= 0 && folder.startsWith(arn.slice(0, wildcard)));
   };
-  const statements = policy.statements.filter((it) =>
-    prefix === "" || it.resources.isExcept || it.resources.of.some(mayReach) ||
-    listsAllFolders(it)
-  );
-  return isPublic({ ...policy, statements });
+  const { isExcept, of } = statement.resources;
+  return prefix === "" || isExcept || of.some(mayReach) || listsAllFolders(statement);
 }
 
 /** Returns whether a statement is about listings of the bucket, whatever their prefix. */
@@ -178,17 +231,39 @@ function listsAllFolders({ actions, resources, conditions }: Statement): boolean
 
 /**
  * Returns the first grants in force for the policy actions that `ACTIONS` does not name. For a
- * folder, only the actions on objects count.
+ * folder, only the actions on objects count. If a named action is public, this omits those that
+ * merely accompany it: GetBucketLocation, and the further actions of an ACL.
  */
-async function listOthers(asking: AuthorizationContext, bucket: BucketInfo, prefix: string) {
+async function listOthers(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  prefix: string,
+  hasNamedGrant: boolean,
+): Promise<PublicGrant[]> {
   const named: readonly string[] = Object.values(ACTIONS).flat();
+  const names = hasNamedGrant
+    ? listOpenActions(bucket).filter((name) => name !== "GetBucketLocation")
+    : allActions();
   const grants: PublicGrant[] = [];
-  for (const name of allActions()) {
+  for (const name of names) {
     if (grants.length >= OTHER_ACTIONS_SHOWN_MAX) break;
     if (named.includes(name) || (prefix !== "" && kindOfAction(name) !== "object")) continue;
     grants.push(...(await listGrants(asking, bucket, "other", prefix, name)).filter(isInForce));
   }
   return grants;
+}
+
+/** Adds the plain reads that a wider grant of GetObjectVersion covers, and sorts widest first. */
+async function listReads(asking: AuthorizationContext, bucket: BucketInfo, prefix: string) {
+  const grants = await listGrants(asking, bucket, "read", prefix);
+  if (grants.every(({ name }) => name === undefined)) return grants;
+  for (
+    const { name: _, ...plain } of await listGrants(asking, bucket, "other", prefix, "GetObject")
+  ) {
+    const isListed = grants.some((it) => it.pattern === plain.pattern && it.name === undefined);
+    if (isInForce(plain) && !isListed) grants.push({ ...plain, action: "read" });
+  }
+  return grants.sort((a, b) => a.pattern.length - b.pattern.length);
 }
 
 /** Omits each pattern that has the same outcome as the closest folder around it. */
@@ -242,13 +317,8 @@ function isOnObjects({ action, name = "" }: Omit<Probe, "key">): boolean {
 }
 
 /** Returns the folder's own pattern, and those of the policy that reach into it, widest first. */
-function listPatterns(
-  { name, policy }: BucketInfo,
-  action: PublicAction,
-  prefix: string,
-): string[] {
-  const statements = policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
-  const named = statements.flatMap(({ resources, conditions }) =>
+function listPatterns(bucket: BucketInfo, action: PublicAction, prefix: string): string[] {
+  const named = statementsOf(bucket).flatMap(({ resources, conditions }) =>
     action === "list"
       ? conditions.filter(({ fact }) => isPrefixFact(fact)).flatMap(({ values }) => values)
       : resources.of.filter((arn) => arn.startsWith(S3_ARN)).flatMap(findKeyPattern)

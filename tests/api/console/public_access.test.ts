@@ -319,6 +319,58 @@ Deno.test("a read that needs a version id is reported with its action", async ()
   assertEquals(found, [["*", "GetObjectVersion"], ["a/*", undefined]]);
 });
 
+Deno.test("a grant that was found hides no other grant", async (t) => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  const anonymous = server.as("anonymous");
+  const stranger = await makeUser(server, "sam");
+  await admin("PUT", "/site");
+  await admin("PUT", "/site/a/one.txt", { body: "1" });
+  const open = (Action, Resource, Condition) => ({
+    ...allow(Action, Resource),
+    Principal: "*",
+    Condition,
+  });
+  const ask = async (prefix, ...statements) => {
+    const body = JSON.stringify(policy(...statements));
+    assertEquals((await admin("PUT", "/site?policy", { body })).code, undefined);
+    const { text } = await admin("GET", `/_zs3/public-access?bucket=site&prefix=${prefix}`);
+    const { grants, mayBePublic } = JSON.parse(text);
+    const found = grants.map((it) => `${it.name ?? it.action} ${it.pattern} ${it.outcome}`);
+    return { found, mayBePublic };
+  };
+
+  await t.step("a conditional read below a public read of versions", async () => {
+    const fromPage = { StringEquals: { "aws:Referer": REFERER.referer } };
+    for (const pattern of ["*", "a/*"]) {
+      const plain = open("s3:GetObject", `${ARN}/${pattern}`, fromPage);
+      assertEquals(await ask("", open("s3:GetObjectVersion", `${ARN}/*`), plain), {
+        found: ["GetObjectVersion * allowed", `read ${pattern} conditional`],
+        mayBePublic: false,
+      });
+      assertEquals((await anonymous("GET", "/site/a/one.txt", { headers: REFERER })).status, 200);
+    }
+  });
+
+  await t.step("a statement that no sample meets", async () => {
+    const known = open("s3:GetObject", `${ARN}/c/*`);
+    const undecided = open("s3:GetObject", `${ARN}/a/*`, { StringLike: { "aws:userid": "AIDA*" } });
+    const found = ["read c/* allowed"];
+    assertEquals(await ask("c%2F", known, undecided), { found, mayBePublic: false });
+    assertEquals(await ask("", known, undecided), { found, mayBePublic: true });
+    assertEquals((await stranger.s3("GET", "/site/a/one.txt")).status, 200);
+  });
+
+  await t.step("a rarer action, but not the region that clients ask for", async () => {
+    const rare = open(["s3:GetBucketLocation", "s3:ListBucketMultipartUploads"], ARN);
+    assertEquals(await ask("", open("s3:GetObject", `${ARN}/*`), rare), {
+      found: ["read * allowed", "ListBucketMultipartUploads * allowed"],
+      mayBePublic: false,
+    });
+    assertEquals((await anonymous("GET", "/site?uploads")).status, 200);
+  });
+});
+
 Deno.test("only a caller who may read the policy gets the report", async () => {
   const server = await openTestServer();
   await server.as("admin")("PUT", "/site");

@@ -165,7 +165,7 @@ function withEscapedUser(facts: Facts): Facts {
  * restricts the caller's identity or network:
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html#access-control-block-public-access-policy-status
  */
-export function isPublic({ statements }: Policy): boolean {
+export function isPublic({ statements }: Pick<Policy, "statements">): boolean {
   return statements.some((it) => isOpenGrant(it) && !it.conditions.some(isNarrow));
 }
 

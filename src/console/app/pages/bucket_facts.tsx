@@ -20,7 +20,9 @@ export async function readFacts(bucket: string): Promise<BucketFacts> {
     readSetting(bucket, name).then(parse).catch(() => "unknown" as const);
   const [isPublic, isVersioned, quotaBytes] = await Promise.all([
     readPublicAccess(bucket, "", false)
-      .then(({ grants, mayBePublic }) => mayBePublic ? "unknown" as const : grants.some(isInForce))
+      .then(({ grants, mayBePublic }) =>
+        grants.some(isInForce) || mayBePublic && "unknown" as const
+      )
       .catch(() => "unknown" as const),
     read("versioning", (versioning) => textAt(versioning, "Status") === "Enabled"),
     read("quota", (quota) => Number(textAt(quota, "StorageQuota"))),

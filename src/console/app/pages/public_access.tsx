@@ -31,7 +31,8 @@ const VERBS = {
   configure: "change the settings of",
 };
 
-const UNDECIDED = "This may be public: the bucket policy has a statement for everyone.";
+const UNDECIDED = "This may be public: the bucket policy has a statement for everyone, whose " +
+  "effect could not be determined.";
 
 interface ReportProps {
   readonly bucket: string;
@@ -44,14 +45,15 @@ export function PublicAccess({ bucket, report }: ReportProps) {
     <div class="public-access">
       {grants.some(isInForce)
         ? <span class="badge">Public</span>
-        : <p>{isPrivate ? "Private" : mayBePublic ? UNDECIDED : "No public access was found"}</p>}
+        : !mayBePublic && <p>{isPrivate ? "Private" : "No public access was found"}</p>}
       <ul>{describeGrants(bucket, grants).map((text) => <li key={text}>{text}</li>)}</ul>
+      {mayBePublic && <p>{UNDECIDED}</p>}
       {!isComplete && <p class="hint">The ACLs of some objects were not checked.</p>}
     </div>
   );
 }
 
-/** Loads the report for an editor, and again whenever it has read another policy. */
+/** Loads the report for an editor, and again whenever it has read another document. */
 export function CurrentAccess(props: { bucket: string; prefix: string; policy: unknown }) {
   const { bucket, prefix, policy } = props;
   const { value: report, error } = useLoad(() => readPublicAccess(bucket, prefix, true), [policy]);
@@ -86,9 +88,11 @@ export function pathOfGrant(bucket: string, pattern: string): string {
 export async function warnIfPublic(bucket: string, prefix: string): Promise<boolean> {
   const { grants, isComplete, mayBePublic } = await readPublicAccess(bucket, prefix, true);
   const remaining = describeGrants(bucket, grants.filter(isInForce));
-  const advice = "To end that, change Policy or Block in the bucket's settings.";
-  if (remaining.length > 0) warn(`This is still public. ${remaining.join(" ")} ${advice}`);
-  else if (mayBePublic) warn(`${UNDECIDED} ${advice}`);
-  else if (!isComplete) warn(`Objects may still be public through their own ACLs. ${advice}`);
-  return remaining.length > 0 || mayBePublic || !isComplete;
+  const warning = [
+    remaining.length > 0 && `This is still public. ${remaining.join(" ")}`,
+    mayBePublic && UNDECIDED,
+    !isComplete && "Objects may still be public through their own ACLs.",
+  ].filter(Boolean).join(" ");
+  if (warning) warn(`${warning} To end that, change Policy or Block in the bucket's settings.`);
+  return warning !== "";
 }
