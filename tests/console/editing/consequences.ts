@@ -61,7 +61,7 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     try {
       await user.open("users", "ida");
       await press("ida", "Delete user", "Delete");
-      await sees("Access denied");
+      await sees("hal is not authorized to perform: iam:DeleteUser");
       assertMatch(await user.iam.do("ListAccessKeys", { UserName: "ida" }), /ida-key/);
     } finally {
       await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);

@@ -14,6 +14,9 @@ export class ServerError extends Error {
   }
 }
 
+/** The message of a refusal for which the server gives no reason. */
+const DENIED = "Access Denied.";
+
 const ADVICE: Readonly<Record<string, string>> = {
   AccessDenied: "Access denied. Sign in with other credentials, or ask an administrator.",
   BucketAlreadyExists: "Another user owns a bucket with this name. Choose a different name.",
@@ -51,8 +54,9 @@ export function errorOf(text: string, status: number): ServerError {
     const root = document.getElementsByTagName("Error")[0] ?? document;
     const code = textOf(root, "Code");
     const sent = textOf(root, "Message");
-    // Other credentials do not help against a refusal that concerns a password or the block.
-    const message = /\bpasswords?\b|\bBlockPublic/.test(sent) ? sent : ADVICE[code] ?? sent;
+    // The advice must not replace a message that names the permission, the setting or a password.
+    const isSpecific = code === "AccessDenied" ? sent !== DENIED : /\bpasswords?\b/.test(sent);
+    const message = isSpecific ? sent : ADVICE[code] ?? sent;
     return new ServerError(code, message || fallback);
   } catch {
     return new ServerError(String(status), fallback);
