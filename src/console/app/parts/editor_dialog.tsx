@@ -3,7 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { formatPolicy } from "../forms/policy_forms.ts";
 import { Dialog, type DialogProps } from "./dialog.tsx";
-import { Fault } from "./states.tsx";
+import { describeDifferences } from "./differences.ts";
+import { Fault, Lines } from "./states.tsx";
 import type { Editor } from "./use_editor.ts";
 import { useQuestion } from "./use_question.ts";
 
@@ -24,7 +25,7 @@ export interface EditorDialogProps<Document> extends Omit<DialogProps, "onSubmit
 
 export function EditorDialog<Document>(props: EditorDialogProps<Document>) {
   const { editor, describe, ask, onSaved, children, ...dialog } = props;
-  const { document, error } = editor;
+  const { document, outdated, error } = editor;
   const [question, askUser] = useQuestion<string | undefined | false>();
   const submit = async () => {
     const approval = await askUser((onConfirm) =>
@@ -41,7 +42,12 @@ export function EditorDialog<Document>(props: EditorDialogProps<Document>) {
     <Dialog action="Save" {...dialog} {...error !== undefined && { action: "" }} onSubmit={submit}>
       <Fault error={error} />
       {document !== undefined && children}
-      {document !== undefined && editor.hasChanged && <Current>{describe(document)}</Current>}
+      {document !== undefined && outdated !== undefined && (
+        <Current>
+          {describe(document)}
+          <Lines kind="key" texts={describeDifferences(outdated, document)} />
+        </Current>
+      )}
       {question}
     </Dialog>
   );

@@ -19,7 +19,7 @@ export interface Source<Document> {
   write(document: Document, approval?: string): Promise<void>;
 }
 
-export interface Editor<Document> extends Pick<Shown<Document>, "error" | "hasChanged"> {
+export interface Editor<Document> extends Pick<Shown<Document>, "error" | "outdated"> {
   /** The server's document, or undefined until it has been loaded. */
   readonly document: Document | undefined;
   /** The document's values, with the user's input. */
@@ -56,7 +56,7 @@ export function useEditor<Document>(
   const [input, setInput] = useState(draft?.input ?? {});
   // A draft continues from the document that it was based on, so that a change is noticed.
   const shown = useShownAs(draft?.document, () => source.read());
-  const { state: document, error, hasChanged } = shown;
+  const { state: document, error, outdated } = shown;
   const stored = document === undefined ? {} : form.read(document);
   const opened = useRef<Document | undefined>(undefined);
   const suggested = document === undefined ? {} : suggest(document, opened.current ??= document);
@@ -75,7 +75,7 @@ export function useEditor<Document>(
   return {
     document,
     error,
-    hasChanged,
+    outdated,
     values,
     change,
     bind: (name) => ({ value: values[name] ?? "", onChange: (value) => change({ [name]: value }) }),

@@ -8,8 +8,8 @@ export interface Shown<State> {
   /** The state, or undefined until it has been loaded. */
   readonly state: State | undefined;
   readonly error: unknown;
-  /** Whether the last `confirm` found a change. */
-  readonly hasChanged: boolean;
+  /** The state that was shown until the last `confirm`, if that found a change. */
+  readonly outdated: State | undefined;
   /** Reads the state again, and returns it. If it has changed, shows the new state and throws. */
   readonly confirm: () => Promise<State>;
   /** Reads the state again, after the dialog's own change. */
@@ -28,20 +28,17 @@ export function useShown<State>(
   revision = 0,
   essenceOf: (state: State) => unknown = (state) => state,
 ): Shown<State> {
-  const [{ state, hasChanged }, show] = useState<{ state?: State; hasChanged: boolean }>({
-    hasChanged: false,
-  });
-  const refresh = async (signal?: AbortSignal) =>
-    show({ state: await read(signal), hasChanged: false });
+  const [{ state, outdated }, show] = useState<{ state?: State; outdated?: State | undefined }>({});
+  const refresh = async (signal?: AbortSignal) => show({ state: await read(signal) });
   const { error } = useLoad(refresh, [], revision);
   const confirm = async () => {
     const current = await read();
     const hasChanged = state === undefined || !isSame(essenceOf(current), essenceOf(state));
-    show({ state: current, hasChanged });
+    show({ state: current, outdated: hasChanged ? state : undefined });
     if (hasChanged) throw new Error(CHANGED);
     return current;
   };
-  return { state, error, hasChanged, confirm, refresh };
+  return { state, error, outdated, confirm, refresh };
 }
 
 /**

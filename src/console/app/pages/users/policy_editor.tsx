@@ -42,7 +42,7 @@ export interface PolicyEditorProps {
 
 export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorProps) {
   const editor = useEditor(source, POLICY_FORM, (old) => old ? {} : { text: FOLDER_TEMPLATE });
-  const { document, error, hasChanged, values: { text = "" } } = editor;
+  const { document, error, outdated, values: { text = "" } } = editor;
   const [isSaved, setSaved] = useState(false);
   const edit = (text: string) => {
     editor.change({ text });
@@ -59,7 +59,7 @@ export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorP
   return (
     <Form submission={submission}>
       <Field label={label} value={text} onChange={edit} rows={12} fault={findActionFault(text)} />
-      {hasChanged && <Current>{describePolicy(document)}</Current>}
+      {outdated !== undefined && <Current>{describePolicy(document)}</Current>}
       <div class="buttons">
         <button type="submit" class="button plain" aria-busy={isBusy} disabled={isBusy}>
           Save policy
