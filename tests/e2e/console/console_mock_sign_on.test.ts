@@ -59,7 +59,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     await step("signing out leaves no credentials in the browser", async () => {
       const label = "button[aria-label='Sign out'], button::-p-text(Sign out)";
       await Promise.all([page.waitForNavigation(), click(label)]);
-      await sees("You have signed out");
+      await sees("You have signed out in this browser. A copy of the session works until");
       const stored = await page.evaluate("JSON.stringify([localStorage, sessionStorage])");
       assertEquals(stored.includes("secretAccessKey"), false);
     });

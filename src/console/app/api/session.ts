@@ -35,7 +35,9 @@ export type Ending =
   | { readonly kind: "unconfirmed" }
   /** The user changed the password, and the sign-in with the new one failed. */
   | { readonly kind: "passwordChanged"; readonly warning: string | undefined }
-  | { readonly kind: "signedOut"; readonly signOutUrl: string | undefined };
+  | { readonly kind: "signedOut" }
+  /** The user signed out of a single sign-on session, which the server cannot revoke. */
+  | { readonly kind: "unrevoked"; readonly signOutUrl: string | undefined };
 
 /** Several consoles can share an origin under different paths. */
 const NAME = `zs3-session${SERVER.basePath}`;
@@ -83,10 +85,10 @@ export function endSession(session: Session, kind: Ending["kind"], warning?: str
   }
   const { signOn, signIn } = session;
   if ((signOn ?? signIn) !== undefined || kind === "passwordChanged") {
-    sessionStorage.setItem(
-      ENDING,
-      JSON.stringify({ kind, warning, signOutUrl: signOn?.signOutUrl }),
-    );
+    const shown = signOn !== undefined && kind === "signedOut"
+      ? { kind: "unrevoked", signOutUrl: signOn.signOutUrl }
+      : { kind, warning };
+    sessionStorage.setItem(ENDING, JSON.stringify(shown));
   }
   // After an expiry, the user returns to the same screen.
   if (kind !== "expired") history.replaceState(null, "", `${SERVER.basePath}/`);

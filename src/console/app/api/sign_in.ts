@@ -39,7 +39,7 @@ export async function signIn(typed: Session, stays: boolean): Promise<Session> {
 /** The time after which a device signs out without the server's confirmation. */
 const SIGN_OUT_MS_MAX = 10_000;
 
-/** Revokes the session on the server, and removes it from the browser even if that fails. */
+/** Removes the session from the browser. The server can revoke only one that `signIn` began. */
 export async function signOut(): Promise<void> {
   const { session } = client;
   if (session.signIn === undefined) return endSession(session, "signedOut");

@@ -22,6 +22,7 @@ const ENDINGS: Readonly<Record<Ending["kind"], string>> = {
   expired: "Your session has expired. Sign in again to continue.",
   passwordChanged: "Your password has changed. Sign in with the new one.",
   signedOut: "You have signed out of zs3.",
+  unrevoked: "You have signed out in this browser. A copy of the session works until it expires.",
   unconfirmed: "This device is signed out, but the server did not confirm that the session has " +
     "ended. If someone may have copied it, change your password.",
 };
@@ -128,7 +129,7 @@ function SignOn({ onSignIn, ending }: SignInProps & { readonly ending: Ending | 
   }, []);
   const signOutUrl = error instanceof NoAccessError
     ? error.signOutUrl
-    : ending?.kind === "signedOut" && ending.signOutUrl;
+    : ending?.kind === "unrevoked" && ending.signOutUrl;
   return (
     <div class="sign-on">
       <Fault error={error} />
