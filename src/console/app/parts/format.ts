@@ -72,3 +72,10 @@ export function formatSeconds(seconds: number): string {
   if (seconds < 3600) return `${Math.round(seconds / 60)} min`;
   return seconds < 86_400 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} d`;
 }
+
+/** Formats the period for which a copy keeps its past. It rounds down, to promise no more. */
+export function formatKeep(keepMs: number): string {
+  const days = Math.floor(keepMs / 86_400_000);
+  if (days >= 365_000) return "an unlimited time";
+  return days > 0 ? counted(days, "day") : formatSeconds(keepMs / 1000);
+}

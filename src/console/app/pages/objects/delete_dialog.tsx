@@ -4,7 +4,7 @@ import { findPast } from "../../api/history.ts";
 import { type Consequences, readConsequences } from "../../api/in_force.ts";
 import { deleteFolders, deleteObjects, ifUnchanged, inBatches } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
-import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
+import { counted, formatCount, formatKeep } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { Lines } from "../../parts/states.tsx";
@@ -21,9 +21,6 @@ const UNCERTAIN = "Deleted files can be restored only with versioning, or from a
 const REACH_MS_MAX = 5_000;
 /** For more entries, the server is asked about their folder, which keeps the request small. */
 const KEYS_ASKED_MAX = 50;
-const DAY_MS = 86_400_000;
-/** The period from which a copy counts as keeping its past forever. */
-const FOREVER_DAYS = 36_500;
 
 export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const { entries } = selection;
@@ -103,13 +100,7 @@ async function* deletionPages({ bucket, entries }: Selection) {
 /** Says how long the selection stays restorable. */
 function describeRecovery(keepMs: number, versions: Consequences | null): string {
   const start = "With “Show deleted”, files can be restored";
-  if (keepMs > 0) return `${start} ${describePeriod(keepMs)}, if they have reached a copy.`;
+  if (keepMs > 0) return `${start} for ${formatKeep(keepMs)}, if they have reached a copy.`;
   if (versions?.isVersioned) return `${start} until their versions expire.`;
   return [...versions?.effects ?? [], UNCERTAIN].join(" ");
-}
-
-function describePeriod(ms: number): string {
-  const days = Math.floor(ms / DAY_MS);
-  if (days >= FOREVER_DAYS) return "at any time";
-  return `for ${days > 0 ? counted(days, "day") : formatSeconds(ms / 1000)}`;
 }

@@ -6,7 +6,7 @@ import { listBuckets } from "../../api/buckets.ts";
 import { addTarget } from "../../api/replication.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
-import { capitalize, counted, formatSeconds } from "../../parts/format.ts";
+import { capitalize, formatKeep } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
@@ -168,13 +168,6 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
 function mayName(typed: string, url: string): boolean {
   const text = (URL.parse(typed)?.href ?? typed).toLowerCase();
   return (url.toLowerCase().match(/\w+/g) ?? []).every((word) => text.includes(word));
-}
-
-export function formatKeep(keepMs: number): string {
-  if (keepMs >= 365_000 * DAY_MS) return "an unlimited time";
-  return keepMs < DAY_MS
-    ? formatSeconds(keepMs / 1000)
-    : counted(Math.round(keepMs / DAY_MS), "day");
 }
 
 /** Converts megabytes per second to bytes per second. An empty string means no limit. */

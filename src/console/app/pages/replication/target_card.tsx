@@ -13,12 +13,12 @@ import {
   formatBytes,
   formatCount,
   formatDateTime,
+  formatKeep,
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
 import { useShownAs } from "../../parts/use_shown.ts";
 import { Problems } from "../status/problem_card.tsx";
-import { formatKeep } from "./add_rule_dialog.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
 import { VerifyDialog } from "./verify_dialog.tsx";
 
