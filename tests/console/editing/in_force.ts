@@ -77,6 +77,7 @@ export async function testInForce(step, user): Promise<void> {
     await sees("This is still public.");
     await user.look("public");
     await press("ChangeBlock", "Ignore public ACLs", "Save");
+    await seesDialogs(0);
     await sees("The public access block overrides the bucket's ACL");
     assertMatch(await page.$eval(".public-access", (it) => it.innerText), /^Private/);
     assertEquals(await anonymous("PUT", "/drop/b"), 403);

@@ -202,7 +202,7 @@ export async function testCopies(files: FileVisit): Promise<void> {
     await client.send(new PutBucketPolicyCommand({ Bucket: "shared", Policy }));
     await files.open("objects/shared/", "shared");
     const renames = [
-      ["public", "private", "source is public: shared/public/, shared/public/below/"],
+      ["public", "private", "source is public: shared/public/"],
       ["private", "public2", "destination is public: shared/public2/"],
     ];
     for (const [from, to, warning] of renames) {

@@ -17,6 +17,7 @@ import {
   testStalePages,
   testSuspendedRestores,
 } from "../../console/editing/stale_pages.ts";
+import { testStatements } from "../../console/editing/statements.ts";
 import { BROWSERS, ENVIRONMENT } from "../../support/clients/console_browsers.ts";
 import { DESKTOP, stepsOf } from "../../support/clients/console_visit.ts";
 import { Program } from "../../support/programs/program.ts";
@@ -44,6 +45,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     await testConsequences(step, user, { folder, mirror });
     await testRichSettings(step, user);
     await testStalePages(step, user);
+    await testStatements(step, user);
     assertEquals(user.faults, []);
   });
 }

@@ -95,10 +95,11 @@ export function BucketsPage() {
         </Empty>
       )}
       {buckets.length > 0 && <BucketTable buckets={shown} {...{ totals, facts, targets }} />}
-      {may.settings && shown.length > COUNTED_MAX && (
+      {may.settings && shown.length > 0 && (
         <p class="toolbar hint">
-          Public access, versioning and quotas are shown only for the first {COUNTED_MAX}{" "}
-          buckets. Search for a bucket to see its own.
+          Objects can also be public through their own ACLs, which a bucket's settings check.
+          {shown.length > COUNTED_MAX &&
+            ` Public access, versioning and quotas are shown only for the first ${COUNTED_MAX} buckets. Search for a bucket to see its own.`}
         </p>
       )}
       {!isEmpty && replication.error !== undefined && !hasCode(replication.error, "403") && (

@@ -34,6 +34,10 @@ export function usePermissions(): ServerPermissions {
   return useContext(Permissions);
 }
 
+export function readFolderPermissions(bucket: string, prefix = "", signal?: AbortSignal) {
+  return client.readAdmin<FolderPermissions>("permissions", signal, { bucket, prefix });
+}
+
 /** The administrator's last answer for each bucket, which holds for all of its folders. */
 const adminAnswers = new Map<string, FolderPermissions>();
 
@@ -45,8 +49,7 @@ export function useFolderPermissions(bucket: string, prefix: string): FolderPerm
   const { isAdmin } = usePermissions();
   const { value, error } = useLoad(
     async (signal) => {
-      const query = { bucket, prefix };
-      const answer = await client.readAdmin<FolderPermissions>("permissions", signal, query);
+      const answer = await readFolderPermissions(bucket, prefix, signal);
       if (isAdmin) adminAnswers.set(bucket, answer);
       return answer;
     },

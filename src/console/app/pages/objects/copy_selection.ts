@@ -9,12 +9,13 @@ import {
   renameObject,
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
-import { findVersionLoss, isForAnyone, isInForce, readPublicAccess } from "../../api/in_force.ts";
+import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_force.ts";
 import { grantHeaders, lockHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import { listPublicFolders, withPublicFolder } from "../../forms/public_folders.ts";
 import { formatCount } from "../../parts/format.ts";
+import { readFolderPermissions } from "../../parts/permissions.ts";
 import type { Task } from "../../parts/progress.tsx";
 import { askingOnce } from "../../parts/use_confirmation.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
@@ -114,8 +115,8 @@ export async function copySelection(
   }
   await removePublicAccess(selection.bucket, vacated).catch((error) => {
     throw new Error(
-      `The objects were ${plan.verb}, but the old name is still public. Remove it from the ` +
-        `bucket policy. ${messageOf(error)}`,
+      `The objects were ${plan.verb}, but the bucket policy still has public statements for ` +
+        `the old name. Remove them. ${messageOf(error)}`,
     );
   });
   return { written: objects.length - skipped.length, skipped: skipped.length };
@@ -201,7 +202,7 @@ async function renameFolders(
 
 /**
  * Returns warnings about the public folders that contain a source or a destination key. `vacated`
- * has the prefixes of the source's folders that lose their public access.
+ * has the prefixes of the source's folders whose public statements are removed.
  */
 async function findPublicWarnings(
   sources: BucketKeys,
@@ -212,26 +213,24 @@ async function findPublicWarnings(
     findPublicPaths(sources),
     findPublicPaths(targets),
   ]);
-  const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
-  const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
+  const left = from.filter((path) => !to.includes(path));
   return [
-    ended.length > 0 &&
-    `The source is public: ${listNames(ended)}. Its public access will be removed, and does ` +
-      "not follow the objects.",
+    left.length > 0 &&
+    `The source is public: ${listNames(left)}. Public access does not follow the objects. Unless ` +
+      "it is removed, it applies to any object that is stored under the old name later.",
+    vacated.length > 0 &&
+    `The public statements for ${listNames(vacated)} will be removed from the bucket policy.`,
     to.length > 0 &&
     `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL may be ` +
       "able to read it.",
     to.length === 0 && mayBePublic &&
     `The destination may be public: the policy of ${targets.bucket} has a statement for everyone.`,
-    left.length > 0 &&
-    `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
-      "stays with the old name, and applies to any object that is stored there later.",
   ].filter((warning) => warning !== false);
 }
 
-/** Returns the prefixes of the public folders that are among the folders `keys` or below them. */
+/** Returns the folders, among `keys` or below, whose public statements the user may remove. */
 async function findPublicWithin({ bucket, keys }: BucketKeys): Promise<string[]> {
-  if (keys.length === 0) return [];
+  if (keys.length === 0 || !(await readFolderPermissions(bucket)).publish) return [];
   return listPublicFolders(await bucketPolicySource(bucket).read().catch(ignoreUnavailable), bucket)
     .filter((prefix) => keys.some((key) => prefix.startsWith(key)));
 }
@@ -253,18 +252,15 @@ async function findMergeWarnings(
   ];
 }
 
-/** Returns the public folders that contain any of the keys, and whether another grant may. */
+/** Returns the folders that make any of the keys public, and whether another grant may. */
 async function findPublicPaths({ bucket, keys }: BucketKeys) {
   const report = await readPublicAccess(bucket, "", false).catch(ignoreUnavailable);
-  const grants = (report?.grants ?? []).filter((it) => it.action === "read" && isInForce(it))
-    .map((grant) => {
-      const [start = ""] = grant.pattern.split(/(?<!\$\{)[*?]|\$\{(?![*?$]\})/);
-      const isFolder = isForAnyone(grant) && grant.pattern === `${start}*`;
-      return { start: pathOfGrant(bucket, start), isFolder };
-    })
-    .filter(({ start }) => keys.some((key) => `${bucket}/${key}`.startsWith(start)));
-  const folders = grants.filter(({ isFolder }) => isFolder).map(({ start }) => start);
-  return { folders, mayBePublic: grants.length > 0 || report?.mayBePublic === true };
+  const readings = keys.map(interpretReads(report?.grants ?? []));
+  const folders = new Set(readings.flatMap(({ pattern }) => pattern ?? []));
+  return {
+    folders: [...folders].map((pattern) => pathOfGrant(bucket, pattern)),
+    mayBePublic: report?.mayBePublic === true || readings.some((it) => it.mayBePublic),
+  };
 }
 
 /** Lets a copy proceed without a check that the user may not make, or that the server lacks. */

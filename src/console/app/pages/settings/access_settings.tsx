@@ -51,16 +51,21 @@ export const BLOCK = formSetting({
   describe: (root) =>
     BLOCKS.filter(([name]) => textIn(root, name) === "true").map(([, text]) => text).join(". ") ||
     "Off",
-  render: ({ values, change }) => ({
+  render: ({ document, values, change }, bucket) => ({
     title: "Public access block",
-    children: BLOCKS.map(([name, label]) => (
-      <Switch
-        key={name}
-        label={label}
-        isOn={values[name] === "true"}
-        onChange={(isOn) => change({ [name]: String(isOn) })}
-      />
-    )),
+    children: (
+      <>
+        {BLOCKS.map(([name, label]) => (
+          <Switch
+            key={name}
+            label={label}
+            isOn={values[name] === "true"}
+            onChange={(isOn) => change({ [name]: String(isOn) })}
+          />
+        ))}
+        <CurrentAccess bucket={bucket} prefix="" policy={document} />
+      </>
+    ),
   }),
 });
 

@@ -145,7 +145,7 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
               Create {noun}
             </DialogButton>
             {isUsers && (
-              <DialogButton kind="main" icon="users" dialog={<MemberDialog onCreated={reload} />}>
+              <DialogButton kind="main" icon="users" dialog={<MemberDialog onChange={reload} />}>
                 Add member
               </DialogButton>
             )}

@@ -6,7 +6,7 @@ import {
   findFoldersFault,
   type MemberFolder,
 } from "../../../../api/access/member_users.ts";
-import { client, pathOf } from "../../api/client.ts";
+import { pathOf } from "../../api/client.ts";
 import { type NewAccessKey, parseNewKey } from "../../api/iam.ts";
 import { call } from "../../api/iam_call.ts";
 import { textOf } from "../../api/xml.ts";
@@ -16,14 +16,14 @@ import { Button } from "../../parts/button.tsx";
 import { Dialog, DialogButton, useClose } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { Icon } from "../../parts/icon.tsx";
-import type { FolderPermissions } from "../../parts/permissions.ts";
+import { readFolderPermissions } from "../../parts/permissions.ts";
 import { useFolderPicker } from "../folder_picker.tsx";
 import { useNewPassword } from "../password_dialogs.tsx";
 import { NewKey } from "./key_list.tsx";
 
 const ACCESS = { write: "Read and write", read: "Read only" };
 
-export function MemberDialog({ onCreated }: { readonly onCreated: () => void }) {
+export function MemberDialog({ onChange }: { readonly onChange: () => void }) {
   const close = useClose();
   const [name, nameField] = useField();
   const [values, setValues] = useState<Values>({});
@@ -32,9 +32,9 @@ export function MemberDialog({ onCreated }: { readonly onCreated: () => void }) 
   const password = useNewPassword("Password", "Leave it empty to get a generated secret key.");
   const submit = async () => {
     const chosen = password.isEmpty ? undefined : password.require(name.trim());
-    const result = await addMember(call, name.trim(), folders, chosen);
+    // A refusal can leave a user behind, which the list must show too.
+    const result = await addMember(call, name.trim(), folders, chosen).finally(onChange);
     setNewKey(chosen ? { id: textOf(result, "AccessKeyId"), secret: "" } : parseNewKey(result));
-    onCreated();
   };
   // The keys make the second dialog replace the first, whose submission then does not close it.
   return newKey === undefined
@@ -127,10 +127,7 @@ function AddFolderDialog({ onAdd }: { readonly onAdd: (folder: MemberFolder) => 
     pathOf(folder.bucket, folder.prefix); // Throws for a name that a URL cannot express.
     const { bucket } = folder;
     const isWritable = access === "write";
-    const permitted = await client.readAdmin<FolderPermissions>("permissions", undefined, {
-      bucket,
-    });
-    if (isWritable && permitted.isReadOnly) {
+    if (isWritable && (await readFolderPermissions(bucket)).isReadOnly) {
       throw new Error(`The bucket ${bucket} is served read-only. Choose "${ACCESS.read}".`);
     }
     await onAdd({ ...folder, isWritable });

@@ -23,10 +23,10 @@ export function CreatePolicy({ onCreated }: CreateProps) {
   const [name, nameField] = useField();
   const [description, descriptionField] = useField();
   const [template, setTemplate] = useState(titles[0] ?? "");
-  const [document, setDocument] = useState(FOLDER_TEMPLATE);
+  const [document, documentField] = useField(FOLDER_TEMPLATE);
   const choose = (title: string) => {
     setTemplate(title);
-    setDocument(TEMPLATES[title] ?? "");
+    documentField.onChange(TEMPLATES[title] ?? "");
   };
   const submit = async () => {
     await policies.createPolicy(name.trim(), description.trim(), requireCompleted(document));
@@ -44,13 +44,7 @@ export function CreatePolicy({ onCreated }: CreateProps) {
         hint={"Choosing a template replaces the document. " +
           `Replace ${PLACEHOLDERS.bucket} and ${PLACEHOLDERS.folder} in it.`}
       />
-      <Field
-        label="Document"
-        value={document}
-        onChange={setDocument}
-        rows={12}
-        fault={findActionFault(document)}
-      />
+      <Field label="Document" {...documentField} rows={12} fault={findActionFault(document)} />
     </Dialog>
   );
 }
