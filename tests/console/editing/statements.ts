@@ -111,7 +111,7 @@ export async function testStatements(step, user): Promise<void> {
     await server.must("PUT", "/told?publicAccessBlock", block);
     assertEquals(await anonymous("GET", "/told/pub/a"), 403);
     await rename("", "pub/", "moved");
-    await sees("The public statements for pub/ will be removed from the bucket policy.");
+    await sees("The public statements for pub/ will be removed from the bucket policy,");
     assertNotMatch(await user.text(), /is public/);
     await cancelRename();
   });

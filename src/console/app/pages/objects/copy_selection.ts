@@ -219,7 +219,8 @@ async function findPublicWarnings(
     `The source is public: ${listNames(left)}. Public access does not follow the objects. Unless ` +
       "it is removed, it applies to any object that is stored under the old name later.",
     vacated.length > 0 &&
-    `The public statements for ${listNames(vacated)} will be removed from the bucket policy.`,
+    `The public statements for ${listNames(vacated)} will be removed from the bucket policy, ` +
+      "unless the server refuses that change.",
     to.length > 0 &&
     `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL may be ` +
       "able to read it.",
