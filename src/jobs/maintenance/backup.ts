@@ -1,20 +1,28 @@
 /** Defines what all kinds of backup share: progress reporting and the placement of files. */
 
+import { Buffer } from "node:buffer";
 import { systemReason } from "../../base/start_error.ts";
 import {
   type Files,
   ifOwner,
   isUnreadable,
   type OpenFile,
+  unlessUnreadable,
   WRITE_BUFFER_BYTES,
 } from "../../base/disk/files.ts";
 import type { CheckWatch, DiskTotals } from "./check.ts";
 import { applyAccess } from "../../base/disk/file_access.ts";
+import { KiB, MiB } from "../../base/limits.ts";
 
 export const BACKUP_CONCURRENCY = 8;
 
 /** The folder in which a backup keeps the files that it has dropped or replaced. */
 export const KEPT_FOLDER = ".missing";
+
+/** A file with fewer bytes in holes is copied whole. */
+const HOLE_BYTES_MIN = MiB;
+/** The smallest hole that common file systems can store. */
+const EMPTY_BLOCK = new Uint8Array(4 * KiB);
 
 /** One run of `zs3 backup`. All paths are absolute. */
 export interface BackupJob {
@@ -61,6 +69,7 @@ export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
   problem(subject: string, what: string): void;
   /**
    * Reports an object whose file was deleted outside zs3, which is a supported way to delete it.
+   * A deletion that the previous backup has recorded is not reported again.
    */
   deleted?(subject: string): void;
   /** Reports an object or version whose copy is a hard link to a file of a served folder. */
@@ -121,6 +130,13 @@ export function markUnreadable(error: unknown): unknown {
   return isUnreadable(error) ? new UnreadableSource(systemReason(error), { cause: error }) : error;
 }
 
+/** Returns the bytes that a copy on the file's own file system saves by keeping the holes. */
+export function measureHoles(files: Files, path: string, size: number): number {
+  if (size < HOLE_BYTES_MIN) return 0;
+  const bytes = unlessUnreadable(() => files.findDetails(path))?.holeBytes ?? 0;
+  return bytes < HOLE_BYTES_MIN ? 0 : Math.min(bytes, size);
+}
+
 /** Places immutable files into a backup, as hard links if possible and otherwise as copies. */
 export class BackupFiles {
   readonly #files: Files;
@@ -156,7 +172,7 @@ export class BackupFiles {
     const access = readSource(() => this.#files.findAccess(from));
     using source = readSource(() => this.#files.open(from));
     if (source === undefined || !isExpected()) return false;
-    await this.#copy(source, to, mtimeMs);
+    await this.#copy(source, from, to, mtimeMs);
     try {
       applyAccess(this.#files, to, access);
     } catch {
@@ -173,7 +189,7 @@ export class BackupFiles {
   async placeCopy(from: string, to: string, mtimeMs: number): Promise<boolean> {
     using source = readSource(() => this.#files.open(from));
     if (source === undefined) return false;
-    await this.#copy(source, to, mtimeMs);
+    await this.#copy(source, from, to, mtimeMs);
     return true;
   }
 
@@ -185,15 +201,26 @@ export class BackupFiles {
     this.copied++;
   }
 
-  async #copy(source: OpenFile, to: string, mtimeMs: number): Promise<void> {
+  async #copy(source: OpenFile, from: string, to: string, mtimeMs: number): Promise<void> {
     try {
       using target = this.#files.create(to);
       const buffer = new Uint8Array(WRITE_BUFFER_BYTES);
+      const keepsHoles = this.#keepsHoles(from, to);
+      let offset = 0;
+      let lastByte: Uint8Array | undefined;
       while (true) {
         const count = await source.read(buffer).catch((e) => Promise.reject(markUnreadable(e)));
         if (count === 0) break;
-        await target.write(buffer.subarray(0, count));
+        const bytes = buffer.subarray(0, count);
+        await (keepsHoles ? writeSparse(target, bytes, offset) : target.write(bytes));
+        offset += count;
+        if (keepsHoles) lastByte = bytes.slice(-1);
         await this.#watch.pace(count);
+      }
+      if (lastByte !== undefined) {
+        // A hole at the end does not extend the file.
+        target.seekSync(offset - 1);
+        await target.write(lastByte);
       }
       ifOwner(() => target.setMtime(mtimeMs));
       await target.sync();
@@ -201,5 +228,28 @@ export class BackupFiles {
       this.#files.remove(to);
       throw error;
     }
+  }
+
+  /** Only the source's file system is known to support holes. Some others cannot even seek. */
+  #keepsHoles(from: string, to: string): boolean {
+    const stat = unlessUnreadable(() => this.#files.stat(from));
+    return stat !== undefined && measureHoles(this.#files, from, stat.size) > 0 &&
+      this.#files.stat(to)?.dev === stat.dev;
+  }
+}
+
+/** Writes `bytes` at `offset` of a new file, and skips the blocks that contain only zeros. */
+async function writeSparse(target: OpenFile, bytes: Uint8Array, offset: number): Promise<void> {
+  const isEmptyAt = (at: number): boolean => {
+    const block = bytes.subarray(at, at + EMPTY_BLOCK.length);
+    return Buffer.compare(block, EMPTY_BLOCK.subarray(0, block.length)) === 0;
+  };
+  for (let start = 0; start < bytes.length; start += EMPTY_BLOCK.length) {
+    let end = start;
+    while (end < bytes.length && !isEmptyAt(end)) end += EMPTY_BLOCK.length;
+    if (end === start) continue;
+    target.seekSync(offset + start);
+    await target.write(bytes.subarray(start, end));
+    start = end;
   }
 }

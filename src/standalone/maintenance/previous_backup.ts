@@ -62,6 +62,19 @@ export class PreviousBackup {
     return false;
   }
 
+  /**
+   * Returns whether the earlier backup already found this object's file deleted. The source keeps
+   * the row until a request makes the server look for the file.
+   */
+  knowsRemoval(row: ObjectRow | undefined): boolean {
+    const read = this.#context.previous?.view.read;
+    if (row === undefined || read === undefined) return false;
+    // The file may have returned since that removal, and been deleted again.
+    if (read.findObject(row.bucket, row.key) !== undefined) return false;
+    const removed = read.removals.findByHand(row.bucket, row.key);
+    return removed?.etag === row.etag && removed.modified === row.modified;
+  }
+
   hasFiles(bucket: string): boolean {
     return this.#context.previous?.tree.findAnyFile(bucket) !== undefined ||
       this.#previousVersions?.exists(bucket) === true;

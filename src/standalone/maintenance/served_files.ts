@@ -7,6 +7,7 @@
 
 import { findDevice } from "../../base/disk/disk_usage.ts";
 import { type FileStat, ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
+import { measureHoles } from "../../jobs/maintenance/backup.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { VersionFiles } from "../files/version_files.ts";
@@ -77,7 +78,7 @@ export class ServedFiles {
       return false;
     }
     placing.linked++;
-    this.releasedBytes += stat.size;
+    this.releasedBytes += this.#withoutHoles(copy, stat.size);
     return true;
   }
 
@@ -104,12 +105,15 @@ export class ServedFiles {
     for await (const entry of walkBucket(root)) {
       await watch.pace(0);
       if (entry.kind !== "file") continue;
-      const live = this.#find(`${root.path}/${entry.path}`);
-      this.#liveBytes += live?.size ?? 0;
-      if (live === undefined || !this.has(bucket)) continue;
+      const path = `${root.path}/${entry.path}`;
+      const live = this.#find(path);
+      if (live === undefined) continue;
+      const bytes = this.#withoutHoles(path, live.size);
+      this.#liveBytes += bytes;
+      if (!this.has(bucket)) continue;
       const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, entry.key));
       const hasCopy = isAlike(copy?.stat, live) && !this.isShared(bucket, copy?.path, live);
-      this.#count(bucket, live.size, hasCopy);
+      this.#count(bucket, hasCopy ? this.#withoutHoles(copy?.path, live.size) : bytes, hasCopy);
     }
   }
 
@@ -121,12 +125,9 @@ export class ServedFiles {
       await watch.pace(0);
       for (const row of rows) {
         const copy = unlessUnreadable(() => this.#previous.findVersion(row));
-        const live = copy && versions.find(bucket, row.key, row.id)?.stat;
-        this.#count(
-          bucket,
-          row.size,
-          copy !== undefined && !this.isShared(bucket, copy.path, live),
-        );
+        const live = unlessUnreadable(() => versions.find(bucket, row.key, row.id));
+        const hasCopy = copy !== undefined && !this.isShared(bucket, copy.path, live?.stat);
+        this.#count(bucket, this.#withoutHoles((copy ?? live)?.path, row.size), hasCopy);
       }
     }
   }
@@ -135,6 +136,10 @@ export class ServedFiles {
   #count(bucket: string, bytes: number, hasCopy: boolean): void {
     if (!hasCopy) this.#neededBytes += bytes;
     else if (!this.#context.source.tree.places.isReadOnly(bucket)) this.#heldBytes += bytes;
+  }
+
+  #withoutHoles(path: string | undefined, size: number): number {
+    return path === undefined ? size : size - measureHoles(this.#context.files, path, size);
   }
 
   #find(path: string): FileStat | undefined {

@@ -316,7 +316,7 @@ export class StoreBackup {
       if (outcome === "absent") return this.#write.deleteObject(bucket, key);
       if (outcome !== "gone") return this.#store(bucket, key, outcome);
       watch.lacks?.(`${bucket}/${key}`);
-      watch.deleted?.(`${bucket}/${key}`);
+      if (!this.#previous.knowsRemoval(snapshot.row)) watch.deleted?.(`${bucket}/${key}`);
       if (snapshot.row !== undefined) this.#write.putObject(snapshot.row, snapshot.parts ?? null);
       return this.#write.setObjectMissing(bucket, key, Date.now());
     }

@@ -104,6 +104,42 @@ Deno.test("a folder without room for copies is linked until there is room", opti
   assertEquals(Deno.statSync(`${it.to}/photos/10`).size, 4 * MiB);
 });
 
+Deno.test("the copy of a sparse file keeps its holes", options, async () => {
+  await using it = await open("a served folder");
+  const sizes = { "ends-in-data": 20 * MiB + 5, "ends-in-hole": 2 * DISK_MIB * MiB + 5 };
+  for (const [key, size] of Object.entries(sizes)) {
+    using file = Deno.createSync(`${it.folder}/${key}`);
+    file.truncateSync(size);
+    for (let at = 0; at <= 20 * MiB; at += MiB / 4) {
+      file.seekSync(Math.max(0, at - 2), Deno.SeekMode.Start);
+      file.writeSync(new Uint8Array(7).fill(1));
+    }
+  }
+  for (const _night of [1, 2]) {
+    const { account } = await it.backUp();
+    assertEquals(account.items.filter(({ reason }) => /hard link/.test(reason)), []);
+    for (const key of Object.keys(sizes)) {
+      execFileSync("cmp", [`${it.folder}/${key}`, `${it.to}/photos/${key}`]);
+      assert(Deno.statSync(`${it.to}/photos/${key}`).blocks * 512 < MiB, `${key} was expanded`);
+    }
+  }
+});
+
+Deno.test("only the first backup after a removal by hand reports it", options, async () => {
+  await using it = await open("a served folder");
+  const listDeleted = async () =>
+    (await it.backUp()).account.items.filter(({ reason }) => /deleted outside/.test(reason))
+      .map(({ subject }) => subject);
+  await it.upload(["a", "b", "dump"], 1);
+  await it.backUp();
+  for (const _removal of [1, 2]) {
+    it.remove(["dump"]);
+    assertEquals(await listDeleted(), ["photos/dump"]);
+    assertEquals([await listDeleted(), await listDeleted()], [[], []]);
+    await it.upload(["dump"], 1);
+  }
+});
+
 Deno.test("a new file that does not fit leaves the earlier copies alone", options, async () => {
   await using it = await open("a served folder");
   it.add(["letter"], 1);
