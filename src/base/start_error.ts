@@ -1,4 +1,4 @@
-import { messageOf } from "./errors.ts";
+import { messageOf, S3Error } from "./errors.ts";
 
 /** A startup failure. Its message is a single line for the operator. */
 export class StartError extends Error {
@@ -9,6 +9,9 @@ export class StartError extends Error {
  * Returns the OS error text without the error number and arguments, such as "Permission denied".
  */
 export function systemReason(error: unknown): string {
+  if (error instanceof S3Error && error.code === "StorageFull" && error.message === "") {
+    return error.cause === undefined ? "No space left on device" : systemReason(error.cause);
+  }
   const message = messageOf(error);
   // Deno advises --allow-all for these paths, but an executable's permissions are fixed.
   if (/^Requires all access to "\/(?:dev|proc|sys)\b/.test(message)) {
