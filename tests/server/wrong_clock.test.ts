@@ -139,6 +139,21 @@ Deno.test("an offline box whose clock a power failure has set back keeps expirin
   assertEquals(box.kinds(), ["clock-behind"]);
 });
 
+Deno.test("after a boot with a clock that was ahead, only stops after the acceptance count", async () => {
+  await using box = await openBox();
+  await box.restart(365 * DAY_MS);
+  await box.restart(0);
+  await box.record("a");
+  await box.restart(0, 40 * DAY_MS);
+  assertEquals(box.kinds(), ["clock-behind"]);
+  await box.assertLeft("a");
+  await box.accept();
+  await box.restart(0, 29 * DAY_MS);
+  await box.assertLeft("a");
+  await box.restart(0, 3 * DAY_MS);
+  await box.assertLeft("");
+});
+
 Deno.test("a clock that stays behind does not age anything by its steps forward", async () => {
   await using box = await openBox();
   await box.restart(-4000 * DAY_MS);
