@@ -23,7 +23,7 @@ export interface FolderTree {
   findServedFolder(
     bucket: string,
   ): { readonly path: string; readonly isReadOnly: boolean } | undefined;
-  /** Throws the error with which the deletion of this bucket would fail even if it were empty. */
+  /** Throws the error with which the deletion of this bucket could fail once its objects are gone. */
   requireRemovable(bucket: string): Promise<void>;
   /**
    * Yields every folder, or those of `scope`. Throws if the bucket's directory is missing. It omits

@@ -5,6 +5,7 @@ import { needsOwner } from "../../base/disk/acl.ts";
 import { applyUmask, SETGID } from "../../base/disk/file_access.ts";
 import { type EntryDetails, isMissing, unlessUnreadable } from "../../base/disk/files.ts";
 import { join, parentOf } from "../../base/disk/paths.ts";
+import { S3Error } from "../../base/errors.ts";
 import { MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import {
@@ -26,7 +27,9 @@ import type { FileStoreContext } from "./file_store_context.ts";
 import { linkBlob } from "./restored_blob.ts";
 import type { BucketRoot } from "../files/bucket_places.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "../files/key_path.ts";
+import { BUCKET_TEMP } from "../files/temp_files.ts";
 import {
+  classifyEntry,
   readFolder,
   type SkippedEntry,
   type TreeEntry,
@@ -65,6 +68,12 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     async requireRemovable(bucket) {
       folders.refuseServedFolder(bucket);
       await look(() => folders.requireRemovable(bucket));
+      const path = await findObstacle(tree.places.rootOf(bucket), "", new TimeSlice());
+      if (path === undefined) return;
+      throw new S3Error("BucketNotEmpty", {
+        message: `The bucket's directory holds ${path}, which is a symbolic link or cannot be ` +
+          "served as an object. Remove it on the server first.",
+      });
     },
     link: (from, md5) => linkBlob(context, from, md5),
     removeFolder: (bucket, prefix) => removeDeletedFolder(context, bucket, prefix),
@@ -132,6 +141,30 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       await look(() => folders.require(bucket));
     },
   };
+}
+
+/**
+ * Returns the path of an entry that can remain after all objects have been deleted. A symbolic link
+ * always counts, because it stops being an object as soon as its target is deleted.
+ */
+async function findObstacle(
+  root: BucketRoot,
+  folder: string,
+  turn: TimeSlice,
+): Promise<string | undefined> {
+  try {
+    for await (const { name, kind } of root.files.readDirectory(join(root.path, folder))) {
+      if (turn.isOver) await turn.rest();
+      if (name.startsWith(BUCKET_TEMP)) continue;
+      const path = join(folder, name);
+      if (kind === "symlink") return path;
+      if ((await look(() => classifyEntry(root, path, kind))).kind === "skipped") return path;
+      const below = kind === "directory" ? await findObstacle(root, path, turn) : undefined;
+      if (below !== undefined) return below;
+    }
+  } catch (error) {
+    return unreadableEntry(root, folder, error).path;
+  }
 }
 
 /** Adds the folder's subfolders to the walk. */

@@ -10,7 +10,7 @@ import { STALE } from "./administrator.ts";
 
 const EVICTING = "<Quota><StorageQuota>17000</StorageQuota><WhenFull>evict</WhenFull></Quota>";
 
-export async function testConsequences(step, user, { folder, mirror }): Promise<void> {
+export async function testConsequences(step, user, { folder, mirror, dataDir }): Promise<void> {
   const { server, page, press, fill, sees, seesDialogs } = user;
   const countFiles = () => readdirSync(folder).filter((name) => name.endsWith(".jpg")).length;
   const isDisabled = () => page.$eval("dialog [type=submit]", ({ disabled }) => disabled);
@@ -29,6 +29,25 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     await press("Delete");
     await sees("Object Lock protects 1 version in vault.");
     assert(await isDisabled());
+  });
+
+  await step("a bucket with an entry that would outlast its objects loses nothing", async () => {
+    await server.must("PUT", "/linked");
+    await server.must("PUT", "/linked/dir/a", "a");
+    const path = `${dataDir}/linked/dir`;
+    const obstacles = {
+      "to-file": (at) => Deno.symlink("a", at),
+      "dangling": (at) => Deno.symlink("missing", at),
+      "Icon\r": (at) => Deno.writeTextFile(at, ""),
+    };
+    for (const [name, create] of Object.entries(obstacles)) {
+      await create(`${path}/${name}`);
+      await user.open("settings/linked", "Settings");
+      await press("Delete");
+      await sees(`The bucket's directory holds dir/${name.trim()}`);
+      assertEquals([await isDisabled(), await user.read("/linked/dir/a")], [true, "a"]);
+      await Deno.remove(`${path}/${name}`);
+    }
   });
 
   await step("a bucket is deleted only with the files that were counted", async () => {

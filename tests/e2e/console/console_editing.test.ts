@@ -42,7 +42,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     await testExcludedRestore(step, user, program.dataDir);
     await user.server.replication({}, "add", "--all", `--to=${mirror}`, "--keep=30d");
     await testInForce(step, user);
-    await testConsequences(step, user, { folder, mirror });
+    await testConsequences(step, user, { folder, mirror, dataDir: program.dataDir });
     await testRichSettings(step, user);
     await testStalePages(step, user);
     await testStatements(step, user);
