@@ -110,6 +110,44 @@ export async function testSuspendedRestores(step, user): Promise<void> {
     assertEquals(await user.read("/paused/a.txt"), "oldest");
   });
 
+  await step("Restore removes every delete marker, unless a newer one has come", async () => {
+    await server.must("PUT", "/twice", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    for (const key of ["a", "ab"]) await server.must("PUT", `/twice/${key}`, "first");
+    await server.must("DELETE", "/twice/a");
+    await user.open("objects/twice/?key=a", "Versions");
+    await server.must("PUT", "/twice/a", "second");
+    for (let count = 0; count < 2; count++) await server.must("DELETE", "/twice/a");
+    const restoreMarker = () => user.click('.versions [aria-label="Restore"]');
+    await restoreMarker();
+    await sees("nothing was restored");
+    await user.open("objects/twice/?key=a", "Versions");
+    await restoreMarker();
+    await sees("Object restored");
+    assertEquals(await user.read("/twice/a"), "second");
+  });
+
+  await step("a stale dialog does not bypass a retention that it has not shown", async () => {
+    const retainUntil = (year) =>
+      server.must(
+        "PUT",
+        "/twice/ab?retention",
+        `<Retention><Mode>GOVERNANCE</Mode>
+        <RetainUntilDate>${year}-06-01T00:00:00Z</RetainUntilDate></Retention>`,
+      );
+    await server.must("PUT", "/twice/ab", "kept");
+    await retainUntil(2090);
+    await user.open("objects/twice/?key=ab", "Versions");
+    await press("Permanently delete this version", "Bypass the retention");
+    await retainUntil(2095);
+    await press("Delete");
+    await sees(STALE);
+    await sees("2095");
+    assertEquals(await user.read("/twice/ab"), "kept");
+    await press("Delete");
+    await seesDialogs(0);
+    assertEquals(await user.read("/twice/ab"), "first");
+  });
+
   const LOSS = "This permanently deletes 1 noncurrent version";
   /** Stores a key whose version "null" is noncurrent, in a bucket with suspended versioning. */
   const hideNull = async (key) => {

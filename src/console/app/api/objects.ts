@@ -254,6 +254,25 @@ export async function deleteAll(
   if (refused !== undefined) throw new Error(refused.message);
 }
 
+/**
+ * Makes the last content of a deleted object current again. Each deletion adds a delete marker, so
+ * there can be several. Throws unless `marker` is still the current version.
+ */
+export async function removeDeleteMarkers(bucket: string, marker: VersionId): Promise<void> {
+  const own: Version[] = [];
+  for await (const { versions } of versionPages(bucket, marker.key)) {
+    own.push(...versions.filter(({ key }) => key === marker.key));
+    if (versions.some(({ key, isDeleted }) => key !== marker.key || !isDeleted)) break;
+  }
+  // The ID "null" can also name content that has replaced the marker.
+  if (!own[0]?.isDeleted || own[0].versionId !== (marker.versionId ?? "null")) {
+    throw new Error("The object was changed in the meantime, so nothing was restored.");
+  }
+  const count = own.findIndex(({ isDeleted }) => !isDeleted);
+  if (count < 0) throw new Error("The object has no version with content to restore.");
+  for (const markers of inBatches(own.slice(0, count))) await deleteAll(bucket, markers);
+}
+
 /** Creates a folder, which is an empty object whose key ends with "/", unless it exists. */
 export async function createFolder(bucket: string, prefix: string): Promise<void> {
   const headers = { "if-none-match": "*" };

@@ -25,7 +25,8 @@ export function DeleteVersionDialog({ bucket, may, version, name, onChange }: De
   // Without versioning, each write replaces the version "null", so that ID can name newer content.
   const isReplaceable = version.versionId === "null";
   const submit = async () => {
-    if (isReplaceable) await confirm();
+    // A bypass covers only the retention that the dialog has shown.
+    if (isReplaceable || bypasses) await confirm();
     await deleteAll(bucket, [version], bypasses).then(onChange);
   };
   const isGoverned = until !== undefined && until > new Date();

@@ -4,8 +4,7 @@ import { useState } from "preact/hooks";
 import { findRestoreLosses, restoreVersion } from "../../api/copy.ts";
 import { startDownload } from "../../api/downloads.ts";
 import { type History, timeOf, writtenOf } from "../../api/history.ts";
-import { mayHaveNullContent } from "../../api/object_details.ts";
-import { deleteAll, folderOf, type Version } from "../../api/objects.ts";
+import { folderOf, removeDeleteMarkers, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
 import { Closer, DialogButton } from "../../parts/dialog.tsx";
 import { formatBytes, formatMinute, formatMoment } from "../../parts/format.ts";
@@ -31,20 +30,14 @@ export function VersionList(props: VersionListProps) {
   const isVersioned = history.some(({ versionId = "null" }) => versionId !== "null");
   const restore = async (version: Version) => {
     if (version.stateId !== undefined) return setRestoring(version);
-    const { isDeleted, versionId = "null" } = version;
-    if (!isDeleted) {
-      const warnings = await findRestoreLosses(bucket, version);
-      if (warnings.length > 0 && !await confirm(warnings)) return;
-      await restoreVersion(bucket, version);
-      notify("Version restored");
-    } else if (versionId === "null" && await mayHaveNullContent(bucket, key)) {
-      // The ID of the delete marker now names the content that has replaced it.
-      notify("The object was written again in the meantime, so nothing was restored.", true);
-    } else {
-      // Removing the delete marker makes the previous version current again.
-      await deleteAll(bucket, [version]);
-      notify("Object restored");
+    if (version.isDeleted) {
+      await removeDeleteMarkers(bucket, version).finally(onChange);
+      return notify("Object restored");
     }
+    const warnings = await findRestoreLosses(bucket, version);
+    if (warnings.length > 0 && !await confirm(warnings)) return;
+    await restoreVersion(bucket, version);
+    notify("Version restored");
     onChange();
   };
   const mayRestore = ({ isDeleted, stateId }: Version) =>
