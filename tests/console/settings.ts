@@ -83,7 +83,7 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     await visit.press("Change Object lock");
     await visit.choose("New versions", "GOVERNANCE");
     await visit.fill("Period", "2");
-    await visit.press("Save");
+    await visit.press("Turn on object lock");
     await visit.sees("2 days (governance)");
     const { ObjectLockConfiguration } = await client.send(
       new GetObjectLockConfigurationCommand({ Bucket }),

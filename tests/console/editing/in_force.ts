@@ -113,6 +113,7 @@ export async function testInForce(step, user): Promise<void> {
       await user.open("objects/site/pub/", "sub/");
       await press("More actions", "Public access");
       await sees("Anyone can list site/pub/sub/");
+      await sees("This also removes pub*, which matches other names too.");
       await press("Remove public access");
       await sees(
         "This is still public. Anyone can read site/pub/open, because of the object's ACL.",

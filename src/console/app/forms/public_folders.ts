@@ -41,6 +41,20 @@ export function withPublicFolder(
   return withStatements(policy, [...statements, publicReadStatement(bucket, prefix)]);
 }
 
+/**
+ * Returns the pattern `name*` if a public statement has it for the folder `name/`. It also matches
+ * the folder's neighbors, and `withPublicFolder` removes it.
+ */
+export function findWiderPattern(
+  policy: string,
+  bucket: string,
+  prefix: string,
+): string | undefined {
+  const name = prefix.slice(0, -1);
+  const resources = statementsOf(policy).filter(isPublicGrant).flatMap(resourcesOf);
+  return name !== "" && resources.includes(resourceOf(bucket, name)) ? `${name}*` : undefined;
+}
+
 /** Returns "private", "read", "list", or "custom" for any other public statements. */
 export function findPublicLevel(policy: string, bucket: string): string {
   const grants = statementsOf(policy).filter(isPublicGrant);

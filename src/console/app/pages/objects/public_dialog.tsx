@@ -4,6 +4,7 @@ import { bucketPolicySource } from "../../api/documents.ts";
 import { isForAnyone, readPublicAccess } from "../../api/in_force.ts";
 import { SERVER } from "../../api/server.ts";
 import { folderAccessForm } from "../../forms/policy_forms.ts";
+import { findWiderPattern } from "../../forms/public_folders.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
 import { Choice } from "../../parts/field.tsx";
@@ -22,6 +23,7 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
   });
   const editor = useEditor(bucketPolicySource(bucket), form, toggle);
   const isRemoval = editor.values["level"] === "private";
+  const wider = isRemoval && findWiderPattern(editor.document ?? "", bucket, prefix);
   const tell = async () => {
     if (isRemoval) return await warnIfPublic(bucket, prefix) || notify("Public access removed");
     const { grants } = await readPublicAccess(bucket, prefix, false);
@@ -48,6 +50,7 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
           ? "This removes the policy's public statements for the folder, its listing and its subfolders."
           : "In a public folder, anyone who knows an object's URL can read it, also in subfolders."}
       </p>
+      {wider && <p class="warning">This also removes {wider}, which matches other names too.</p>}
       {isRemoval && (
         <CopyText label="Folder URL" text={`${SERVER.url}/${bucket}/${encodePath(prefix)}`} />
       )}

@@ -61,6 +61,7 @@ export const LOCK = formSetting({
   },
   suggest: () => ({ enabled: "Enabled" }),
   render: ({ document, values, bind, change }) => ({
+    action: document?.children.length === 0 ? "Turn on object lock" : "Save",
     children: (
       <>
         {document?.children.length === 0 && (
