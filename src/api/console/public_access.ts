@@ -89,6 +89,8 @@ const OBJECT_ACL_ACTIONS = new Map<PublicAction, Permission>([
 const ANY_NAME = "zs3-any-name";
 const OBJECT_ACLS_SHOWN_MAX = 3;
 const OTHER_ACTIONS_SHOWN_MAX = 3;
+/** The limit on samples for pairs of a folder and a denial, whose number is quadratic. */
+const CROSSED_PATTERNS_MAX = 50;
 
 /** A caller with valid credentials, whom no policy or ACL names. */
 const STRANGER: Caller = { kind: "signed", accessKeyId: ANY_NAME, role: "user" };
@@ -318,19 +320,28 @@ function isOnObjects({ action, name = "" }: Omit<Probe, "key">): boolean {
 
 /** Returns the folder's own pattern, and those of the policy that reach into it, widest first. */
 function listPatterns(bucket: BucketInfo, action: PublicAction, prefix: string): string[] {
-  const named = statementsOf(bucket).flatMap(({ resources, conditions }) =>
+  const patternsOf = ({ resources, conditions }: Statement) =>
     action === "list"
       ? conditions.filter(({ fact }) => isPrefixFact(fact)).flatMap(({ values }) => values)
-      : resources.of.filter((arn) => arn.startsWith(S3_ARN)).flatMap(findKeyPattern)
-  );
+      : resources.of.filter((arn) => arn.startsWith(S3_ARN)).flatMap(findKeyPattern);
+  const statements = statementsOf(bucket);
   const folder = prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`);
-  const within = named.flatMap((pattern) => {
-    if (pattern.startsWith(folder)) return [pattern];
-    const wildcard = pattern.indexOf("*");
-    const reachesIn = wildcard >= 0 && folder.startsWith(pattern.slice(0, wildcard));
-    return reachesIn ? [folder + pattern.slice(wildcard)] : [];
-  });
-  return [...new Set([`${folder}*`, ...within.sort((a, b) => a.length - b.length)])];
+  const within = statements.flatMap(patternsOf).flatMap((it) => narrowTo(folder, it));
+  // A denial of `*.key` is an exception in `pub/*`, although neither pattern's sample meets both.
+  const denied = statements.filter(({ isAllow }) => !isAllow).flatMap(patternsOf)
+    .filter((it) => /\*./.test(it));
+  const crossed = [...new Set(within)].filter((it) => /^[^*]+\*$/.test(it))
+    .flatMap((inner) => denied.flatMap((it) => narrowTo(inner.slice(0, -1), it)));
+  const patterns = [...within, ...crossed.slice(0, CROSSED_PATTERNS_MAX)];
+  return [...new Set([`${folder}*`, ...patterns.sort((a, b) => a.length - b.length)])];
+}
+
+/** Returns the part of a pattern that lies in a folder, if there is one. */
+function narrowTo(folder: string, pattern: string): string[] {
+  if (pattern.startsWith(folder)) return [pattern];
+  const wildcard = pattern.indexOf("*");
+  const reachesIn = wildcard >= 0 && folder.startsWith(pattern.slice(0, wildcard));
+  return reachesIn ? [folder + pattern.slice(wildcard)] : [];
 }
 
 /**

@@ -227,7 +227,7 @@ Deno.test("a bucket is private only if strangers are granted no action at all", 
   const homes = open("s3:GetObject", { Resource: `${ARN}/\${aws:username}/*` });
   // No sample key matches both patterns.
   const narrowed = rules(
-    open("s3:GetObject", { Resource: `${ARN}/sam/*` }),
+    open("s3:GetObject", { Resource: `${ARN}/*m/*` }),
     open("s3:GetObject", { Effect: "Deny", NotResource: `${ARN}/*.jpg` }),
   );
   const cases = [
@@ -350,6 +350,17 @@ Deno.test("a grant that was found hides no other grant", async (t) => {
       });
       assertEquals((await anonymous("GET", "/site/a/one.txt", { headers: REFERER })).status, 200);
     }
+  });
+
+  await t.step("a denial of a suffix inside a public folder", async () => {
+    const denial = { ...open("s3:GetObject", `${ARN}/*.txt`), Effect: "Deny" };
+    for (const prefix of ["", "a%2F"]) {
+      assertEquals(await ask(prefix, open("s3:GetObject", `${ARN}/a/*`), denial), {
+        found: ["read a/* allowed", "read a/*.txt refused"],
+        mayBePublic: false,
+      });
+    }
+    assertEquals((await anonymous("GET", "/site/a/one.txt")).status, 403);
   });
 
   await t.step("a statement that no sample meets", async () => {
