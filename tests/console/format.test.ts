@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { formatKeep } from "../../src/console/app/parts/format.ts";
 import { parsePastTime } from "../../src/server/config/past_time.ts";
 
 const FORMAT = new URL("../../src/console/app/parts/format.ts", import.meta.url);
@@ -15,4 +16,9 @@ Deno.test("--at reads the console's time of a state exactly, from any time zone"
     const lines = new TextDecoder().decode(stdout).trim().split("\n");
     assertEquals(lines.map((line) => parsePastTime(line, Date.now())), times, lines.join("\n"));
   }));
+});
+
+Deno.test("the period of a copy's past is never rounded up", () => {
+  const periods = [45, 90, 90 * 60, 47 * 3600].map((seconds) => formatKeep(seconds * 1000));
+  assertEquals(periods, ["45 s", "1 min", "1 h", "1 day"]);
 });

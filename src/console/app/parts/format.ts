@@ -77,5 +77,7 @@ export function formatSeconds(seconds: number): string {
 export function formatKeep(keepMs: number): string {
   const days = Math.floor(keepMs / 86_400_000);
   if (days >= 365_000) return "an unlimited time";
-  return days > 0 ? counted(days, "day") : formatSeconds(keepMs / 1000);
+  if (days > 0) return counted(days, "day");
+  const unitMs = [3_600_000, 60_000].find((it) => keepMs >= it) ?? 1000;
+  return formatSeconds((keepMs - keepMs % unitMs) / 1000);
 }
