@@ -123,9 +123,12 @@ async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
   if (total.locked > 0) {
     throw accessDenied(`Object Lock protects ${count(total.locked, "version")} in ${name}.`);
   }
+  let uploads = 0;
+  for await (const _ of allUploads(store, name)) uploads++;
   const effects = [
     `${count(total.files, "file")} and ${count(total.versions, "noncurrent version")} ` +
     `(${formatBytes(total.bytes)}) will be permanently deleted.`,
+    ...uploads > 0 ? [`${count(uploads, "incomplete upload")} will be aborted.`] : [],
     ...targetsOf(bucket.settings).some(isActive) ? ["The bucket's replication ends."] : [],
   ];
   return { effects, newestMs: total.newestMs };

@@ -3,7 +3,12 @@
 import { inBatches, TimeSlice } from "../../base/async/concurrency.ts";
 import { needsOwner } from "../../base/disk/acl.ts";
 import { applyUmask, SETGID } from "../../base/disk/file_access.ts";
-import { type EntryDetails, isMissing, unlessUnreadable } from "../../base/disk/files.ts";
+import {
+  type DirectoryEntry,
+  type EntryDetails,
+  isMissing,
+  unlessUnreadable,
+} from "../../base/disk/files.ts";
 import { join, parentOf } from "../../base/disk/paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import { MiB } from "../../base/limits.ts";
@@ -27,9 +32,11 @@ import type { FileStoreContext } from "./file_store_context.ts";
 import { linkBlob } from "./restored_blob.ts";
 import type { BucketRoot } from "../files/bucket_places.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "../files/key_path.ts";
+import { isProtected } from "../files/protected_files.ts";
 import { BUCKET_TEMP } from "../files/temp_files.ts";
 import {
   classifyEntry,
+  hasInvalidName,
   readFolder,
   type SkippedEntry,
   type TreeEntry,
@@ -68,12 +75,8 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     async requireRemovable(bucket) {
       folders.refuseServedFolder(bucket);
       await look(() => folders.requireRemovable(bucket));
-      const path = await findObstacle(tree.places.rootOf(bucket), "", new TimeSlice());
-      if (path === undefined) return;
-      throw new S3Error("BucketNotEmpty", {
-        message: `The bucket's directory holds ${path}, which is a symbolic link or cannot be ` +
-          "served as an object. Remove it on the server first.",
-      });
+      const message = await findObstacle(tree, tree.places.rootOf(bucket), "", new TimeSlice());
+      if (message !== undefined) throw new S3Error("BucketNotEmpty", { message });
     },
     link: (from, md5) => linkBlob(context, from, md5),
     removeFolder: (bucket, prefix) => removeDeletedFolder(context, bucket, prefix),
@@ -144,10 +147,11 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
 }
 
 /**
- * Returns the path of an entry that can remain after all objects have been deleted. A symbolic link
- * always counts, because it stops being an object as soon as its target is deleted.
+ * Describes an entry that would prevent the bucket's deletion after its objects have been deleted.
+ * A symbolic link always counts, because it stops being an object as soon as its target is deleted.
  */
 async function findObstacle(
+  tree: FileStoreContext["tree"],
   root: BucketRoot,
   folder: string,
   turn: TimeSlice,
@@ -157,14 +161,33 @@ async function findObstacle(
       if (turn.isOver) await turn.rest();
       if (name.startsWith(BUCKET_TEMP)) continue;
       const path = join(folder, name);
-      if (kind === "symlink") return path;
-      if ((await look(() => classifyEntry(root, path, kind))).kind === "skipped") return path;
-      const below = kind === "directory" ? await findObstacle(root, path, turn) : undefined;
-      if (below !== undefined) return below;
+      const obstacle = await look(() => describeObstacle(tree, root, path, kind)) ??
+        (kind === "directory" ? await findObstacle(tree, root, path, turn) : undefined);
+      if (obstacle !== undefined) return obstacle;
     }
   } catch (error) {
-    return unreadableEntry(root, folder, error).path;
+    return describeUnserved(unreadableEntry(root, folder, error).path);
   }
+}
+
+/** Judges one entry. A directory is removed with the bucket, even if no key maps to it. */
+function describeObstacle(
+  tree: FileStoreContext["tree"],
+  root: BucketRoot,
+  path: string,
+  kind: DirectoryEntry["kind"],
+): string | undefined {
+  if (kind === "directory" && !hasInvalidName(root.files, join(root.path, path))) return undefined;
+  const entry = classifyEntry(root, path, kind);
+  if (kind === "symlink" || entry.kind !== "file") return describeUnserved(path);
+  if (!isProtected(tree, root.bucket, entry.key, "cached", "remove")) return undefined;
+  return `The server's user is not permitted to delete ${path}. Change the permissions of its ` +
+    "folder on the server first.";
+}
+
+function describeUnserved(path: string): string {
+  return `The bucket's directory holds ${path}, which is a symbolic link or cannot be served as ` +
+    "an object. Remove it on the server first.";
 }
 
 /** Adds the folder's subfolders to the walk. */

@@ -1,0 +1,48 @@
+/** Tests that the preview of a bucket's deletion predicts the outcome, without root's rights. */
+
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { ENVIRONMENT, ROOT } from "../../support/clients/console_browsers.ts";
+import { clientOf } from "../../support/copies/whole_server.ts";
+import { Program } from "../../support/programs/program.ts";
+import { canRunUnprivileged, UNPRIVILEGED } from "../../support/programs/unprivileged.ts";
+
+Deno.test("the preview of a bucket's deletion", { ignore: !canRunUnprivileged() }, async (t) => {
+  await using program = await Program.start({ environment: ENVIRONMENT, launcher: UNPRIVILEGED });
+  const server = clientOf(program.url, ROOT);
+  const preview = (bucket) => {
+    const body = JSON.stringify({ action: "deleteBucket", bucket });
+    return server.send("POST", "/_zs3/consequences", body, { "x-zs3-command": "1" });
+  };
+
+  await t.step("refuses a file that the server may not delete", async () => {
+    await server.must("PUT", "/guarded");
+    const folder = `${program.dataDir}/guarded/dir`;
+    await Deno.mkdir(folder, { recursive: true });
+    await Deno.writeTextFile(`${folder}/a`, "a");
+    await Deno.chmod(folder, 0o555);
+    try {
+      assertStringIncludes((await preview("guarded")).text, "not permitted to delete dir/a");
+      assertEquals((await server.send("DELETE", "/guarded/dir/a")).status, 403);
+    } finally {
+      await Deno.chmod(folder, 0o755);
+    }
+    assertEquals((await preview("guarded")).status, 200);
+  });
+
+  await t.step("accepts a directory to which no key maps, unless it holds a file", async () => {
+    await server.must("PUT", "/odd");
+    const folder = `${program.dataDir}/odd/name\r`;
+    await Deno.mkdir(folder, { recursive: true });
+    await Deno.writeTextFile(`${folder}/a`, "a");
+    assertEquals((await preview("odd")).status, 409);
+    await Deno.remove(`${folder}/a`);
+    assertEquals((await preview("odd")).status, 200);
+    await server.must("DELETE", "/odd");
+  });
+
+  await t.step("counts the incomplete uploads", async () => {
+    await server.must("PUT", "/busy");
+    await server.must("POST", "/busy/large?uploads");
+    assertStringIncludes((await preview("busy")).text, "1 incomplete upload will be aborted.");
+  });
+});
