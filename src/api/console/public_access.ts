@@ -89,7 +89,7 @@ const OBJECT_ACL_ACTIONS = new Map<PublicAction, Permission>([
 const ANY_NAME = "zs3-any-name";
 const OBJECT_ACLS_SHOWN_MAX = 3;
 const OTHER_ACTIONS_SHOWN_MAX = 3;
-/** The limit on samples for pairs of a folder and a denial, whose number is quadratic. */
+/** The limit on samples for pairs of a folder and a suffix, whose number is quadratic. */
 const CROSSED_PATTERNS_MAX = 50;
 
 /** A caller with valid credentials, whom no policy or ACL names. */
@@ -268,7 +268,7 @@ async function listReads(asking: AuthorizationContext, bucket: BucketInfo, prefi
   return grants.sort((a, b) => a.pattern.length - b.pattern.length);
 }
 
-/** Omits each pattern that has the same outcome as the closest folder around it. */
+/** Omits each pattern that has the same outcome as the closest pattern that includes it. */
 async function listGrants(
   asking: AuthorizationContext,
   bucket: BucketInfo,
@@ -289,14 +289,19 @@ async function listGrants(
       ...asked,
       ...await judgeSample(asking, bucket, { ...asked, key }),
     };
-    const around = grants.findLast((it) =>
-      it.pattern.endsWith("*") && pattern.startsWith(it.pattern.slice(0, -1))
-    );
+    const around = grants.findLast((it) => includes(it.pattern, pattern));
     const isSame = found.outcome === (around?.outcome ?? "refused") &&
       found.needsCredentials === around?.needsCredentials && found.name === (around ?? asked).name;
     if (!isSame) grants.push({ ...found, pattern });
   }
   return grants;
+}
+
+/** Returns whether a pattern such as `pub/*` or `*.jpg` matches all that another one matches. */
+function includes(outer: string, inner: string): boolean {
+  const wildcard = outer.endsWith("*") ? outer.length - 1 : outer.search(/(?<!\$\{)\*/);
+  if (wildcard < 0 || !inner.startsWith(outer.slice(0, wildcard))) return false;
+  return inner.slice(wildcard).endsWith(outer.slice(wildcard + 1));
 }
 
 /** Names the policy action of a read that succeeds only with a version id. */
@@ -327,11 +332,15 @@ function listPatterns(bucket: BucketInfo, action: PublicAction, prefix: string):
   const statements = statementsOf(bucket);
   const folder = prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`);
   const within = statements.flatMap(patternsOf).flatMap((it) => narrowTo(folder, it));
-  // A denial of `*.key` is an exception in `pub/*`, although neither pattern's sample meets both.
-  const denied = statements.filter(({ isAllow }) => !isAllow).flatMap(patternsOf)
-    .filter((it) => /\*./.test(it));
-  const crossed = [...new Set(within)].filter((it) => /^[^*]+\*$/.test(it))
-    .flatMap((inner) => denied.flatMap((it) => narrowTo(inner.slice(0, -1), it)));
+  // The samples of `pub/*` and `*.key` miss the keys that match both, for which the denial wins.
+  const cross = (folders: readonly Statement[], suffixes: readonly Statement[]) => {
+    const inner = new Set(folders.flatMap(patternsOf).flatMap((it) => narrowTo(folder, it)));
+    const outer = suffixes.flatMap(patternsOf).filter((it) => /\*./.test(it));
+    return [...inner].filter((it) => /^[^*]+\*$/.test(it))
+      .flatMap((pattern) => outer.flatMap((it) => narrowTo(pattern.slice(0, -1), it)));
+  };
+  const denials = statements.filter(({ isAllow }) => !isAllow);
+  const crossed = [...cross(statements, denials), ...cross(denials, statements)];
   const patterns = [...within, ...crossed.slice(0, CROSSED_PATTERNS_MAX)];
   return [...new Set([`${folder}*`, ...patterns.sort((a, b) => a.length - b.length)])];
 }

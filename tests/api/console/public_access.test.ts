@@ -363,6 +363,20 @@ Deno.test("a grant that was found hides no other grant", async (t) => {
     assertEquals((await anonymous("GET", "/site/a/one.txt")).status, 403);
   });
 
+  await t.step("a denial of a folder, among the keys with a public suffix", async () => {
+    const denial = { ...open("s3:GetObject", `${ARN}/a/*`), Effect: "Deny" };
+    const { found } = await ask("", open("s3:GetObject", `${ARN}/*.txt`), denial);
+    assertEquals(found, ["read *.txt allowed", "read a/*.txt refused"]);
+    assertEquals((await anonymous("GET", "/site/a/one.txt")).status, 403);
+  });
+
+  await t.step("a denial of a suffix is not repeated for each folder", async () => {
+    const denial = { ...open("s3:GetObject", `${ARN}/*.txt`), Effect: "Deny" };
+    const grants = ["*", "a/*", "c/*"].map((it) => open("s3:GetObject", `${ARN}/${it}`));
+    const { found } = await ask("", ...grants, denial);
+    assertEquals(found, ["read * allowed", "read *.txt refused"]);
+  });
+
   await t.step("a statement that no sample meets", async () => {
     const known = open("s3:GetObject", `${ARN}/c/*`);
     const undecided = open("s3:GetObject", `${ARN}/a/*`, { StringLike: { "aws:userid": "AIDA*" } });
