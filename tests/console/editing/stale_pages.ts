@@ -4,7 +4,7 @@ import { assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert
 import { readdirSync } from "node:fs";
 import { memberPolicy } from "../../../src/api/access/member_users.ts";
 import { allow, policy } from "../../support/clients/actions.ts";
-import { ROOT } from "../../support/clients/console_browsers.ts";
+import { ROOT, SECRET_KEY } from "../../support/clients/console_browsers.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { STALE } from "./administrator.ts";
 
@@ -124,6 +124,32 @@ export async function testSuspendedRestores(step, user): Promise<void> {
     await restoreMarker();
     await sees("Object restored");
     assertEquals(await user.read("/twice/a"), "second");
+  });
+
+  await step("a user who may list only whole folders restores a deleted object", async () => {
+    for (const key of ["home/a", "home/b"]) await server.must("PUT", `/twice/${key}`, "kept");
+    await server.must("DELETE", "/twice/home/b");
+    const Condition = { StringEquals: { "s3:prefix": ["", "home/"] } };
+    const PolicyDocument = JSON.stringify({
+      Version: "2012-10-17",
+      Statement: [
+        { Effect: "Allow", Action: "s3:List*", Resource: "arn:aws:s3:::twice", Condition },
+        { Effect: "Allow", Action: "s3:*", Resource: "arn:aws:s3:::twice/home/*" },
+      ],
+    });
+    const keys = { AccessKeyId: "eva-key", SecretAccessKey: SECRET_KEY };
+    await user.iam.do("CreateUser", { UserName: "eva" });
+    await user.iam.do("CreateAccessKey", { UserName: "eva", ...keys });
+    await user.iam.do("PutUserPolicy", { UserName: "eva", PolicyName: "home", PolicyDocument });
+    await user.signIn("eva", SECRET_KEY);
+    try {
+      await user.open("objects/twice/home/?key=home/b", "Versions");
+      await user.click('.versions [aria-label="Restore"]');
+      await sees("Object restored");
+      assertEquals(await user.read("/twice/home/b"), "kept");
+    } finally {
+      await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+    }
   });
 
   await step("a stale dialog does not bypass a retention that it has not shown", async () => {

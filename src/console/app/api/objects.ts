@@ -259,11 +259,12 @@ export async function deleteAll(
  * there can be several. Throws unless `marker` is still the current version.
  */
 export async function removeDeleteMarkers(bucket: string, marker: VersionId): Promise<void> {
-  const own: Version[] = [];
-  for await (const { versions } of versionPages(bucket, marker.key)) {
-    own.push(...versions.filter(({ key }) => key === marker.key));
-    if (versions.some(({ key, isDeleted }) => key !== marker.key || !isDeleted)) break;
-  }
+  // A policy may allow listings only with the exact prefixes of folders.
+  const own = await listNewest(bucket, marker.key, marker.key).catch((error) =>
+    hasCode(error, "AccessDenied")
+      ? listNewest(bucket, marker.key, folderOf(marker.key))
+      : Promise.reject(error)
+  );
   // The ID "null" can also name content that has replaced the marker.
   if (!own[0]?.isDeleted || own[0].versionId !== (marker.versionId ?? "null")) {
     throw new Error("The object was changed in the meantime, so nothing was restored.");
@@ -271,6 +272,17 @@ export async function removeDeleteMarkers(bucket: string, marker: VersionId): Pr
   const count = own.findIndex(({ isDeleted }) => !isDeleted);
   if (count < 0) throw new Error("The object has no version with content to restore.");
   for (const markers of inBatches(own.slice(0, count))) await deleteAll(bucket, markers);
+}
+
+/** Returns the versions of a key, at least as far as its last content. */
+async function listNewest(bucket: string, key: string, prefix: string): Promise<Version[]> {
+  const own: Version[] = [];
+  for await (const { versions } of versionPages(bucket, prefix, "/")) {
+    own.push(...versions.filter((it) => it.key === key));
+    const isPast = own.length > 0 && versions.at(-1)?.key !== key;
+    if (isPast || own.some(({ isDeleted }) => !isDeleted)) break;
+  }
+  return own;
 }
 
 /** Creates a folder, which is an empty object whose key ends with "/", unless it exists. */
