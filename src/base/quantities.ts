@@ -7,6 +7,7 @@ export function count(number: number, noun: string, plural = `${noun}s`): string
 const BYTE_UNITS = ["bytes", "kB", "MB", "GB", "TB", "PB"];
 
 export function formatBytes(bytes: number): string {
+  if (Math.round(bytes) === 1) return "1 byte";
   let value = bytes;
   let unit = 0;
   while (value >= 1000 && unit < BYTE_UNITS.length - 1) {
