@@ -36,6 +36,7 @@ import { isProtected } from "../files/protected_files.ts";
 import { BUCKET_TEMP } from "../files/temp_files.ts";
 import {
   classifyEntry,
+  findUnreadable,
   hasInvalidName,
   readFolder,
   type SkippedEntry,
@@ -75,7 +76,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     async requireRemovable(bucket) {
       folders.refuseServedFolder(bucket);
       await look(() => folders.requireRemovable(bucket));
-      const message = await findObstacle(tree, tree.places.rootOf(bucket), "", new TimeSlice());
+      const message = await findObstacle(context, tree.places.rootOf(bucket), "", new TimeSlice());
       if (message !== undefined) throw new S3Error("BucketNotEmpty", { message });
     },
     link: (from, md5) => linkBlob(context, from, md5),
@@ -151,7 +152,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
  * A symbolic link always counts, because it stops being an object as soon as its target is deleted.
  */
 async function findObstacle(
-  tree: FileStoreContext["tree"],
+  context: FileStoreContext,
   root: BucketRoot,
   folder: string,
   turn: TimeSlice,
@@ -161,8 +162,8 @@ async function findObstacle(
       if (turn.isOver) await turn.rest();
       if (name.startsWith(BUCKET_TEMP)) continue;
       const path = join(folder, name);
-      const obstacle = await look(() => describeObstacle(tree, root, path, kind)) ??
-        (kind === "directory" ? await findObstacle(tree, root, path, turn) : undefined);
+      const obstacle = await look(() => describeObstacle(context, root, path, kind)) ??
+        (kind === "directory" ? await findObstacle(context, root, path, turn) : undefined);
       if (obstacle !== undefined) return obstacle;
     }
   } catch (error) {
@@ -172,17 +173,27 @@ async function findObstacle(
 
 /** Judges one entry. A directory is removed with the bucket, even if no key maps to it. */
 function describeObstacle(
-  tree: FileStoreContext["tree"],
+  { catalog, tree }: FileStoreContext,
   root: BucketRoot,
   path: string,
   kind: DirectoryEntry["kind"],
 ): string | undefined {
-  if (kind === "directory" && !hasInvalidName(root.files, join(root.path, path))) return undefined;
-  const entry = classifyEntry(root, path, kind);
-  if (kind === "symlink" || entry.kind !== "file") return describeUnserved(path);
-  if (!isProtected(tree, root.bucket, entry.key, "cached", "remove")) return undefined;
-  return `The server's user is not permitted to delete ${path}. Change the permissions of its ` +
-    "folder on the server first.";
+  const { bucket, files } = root;
+  const isDirectory = kind === "directory" && !hasInvalidName(files, join(root.path, path));
+  if (!isDirectory && (kind === "symlink" || classifyEntry(root, path, kind).kind !== "file")) {
+    return describeUnserved(path);
+  }
+  const key = pathToKey(path)?.key;
+  if (key === undefined) return undefined;
+  if (isProtected(tree, bucket, key, "cached", "remove")) {
+    return `The server's user is not permitted to delete ${path}. Change the permissions of its ` +
+      "folder on the server first.";
+  }
+  // A deletion by version ID first reads a file that has no recorded hash.
+  if (isDirectory || catalog.read.findObject(bucket, key)?.etag) return undefined;
+  if (findUnreadable(root, path) === undefined) return undefined;
+  return `The server's user is not permitted to read ${path}. Change its permissions or remove ` +
+    "it on the server first.";
 }
 
 function describeUnserved(path: string): string {

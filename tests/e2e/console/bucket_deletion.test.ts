@@ -1,10 +1,12 @@
 /** Tests that the preview of a bucket's deletion predicts the outcome, without root's rights. */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { existsSync } from "node:fs";
 import { ENVIRONMENT, ROOT } from "../../support/clients/console_browsers.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { Program } from "../../support/programs/program.ts";
 import { canRunUnprivileged, UNPRIVILEGED } from "../../support/programs/unprivileged.ts";
+import { until } from "../../support/until.ts";
 
 Deno.test("the preview of a bucket's deletion", { ignore: !canRunUnprivileged() }, async (t) => {
   await using program = await Program.start({ environment: ENVIRONMENT, launcher: UNPRIVILEGED });
@@ -27,6 +29,33 @@ Deno.test("the preview of a bucket's deletion", { ignore: !canRunUnprivileged() 
       await Deno.chmod(folder, 0o755);
     }
     assertEquals((await preview("guarded")).status, 200);
+  });
+
+  await t.step("refuses a subfolder that the server may not delete", async () => {
+    await server.must("PUT", "/nested");
+    const folder = `${program.dataDir}/nested/dir`;
+    await Deno.mkdir(`${folder}/sub`, { recursive: true });
+    await Deno.chmod(folder, 0o555);
+    try {
+      assertStringIncludes((await preview("nested")).text, "not permitted to delete dir/sub");
+    } finally {
+      await Deno.chmod(folder, 0o755);
+    }
+    assertEquals((await preview("nested")).status, 200);
+  });
+
+  await t.step("refuses an unreadable file only if its deletion would fail", async () => {
+    await server.must("PUT", "/secret");
+    await server.must("PUT", "/secret/known", "a");
+    const folder = `${program.dataDir}/secret`;
+    await until(() => existsSync(`${folder}/known`));
+    await Deno.chmod(`${folder}/known`, 0);
+    await Deno.writeTextFile(`${folder}/foreign`, "a", { mode: 0 });
+    assertStringIncludes((await preview("secret")).text, "not permitted to read foreign");
+    assertEquals((await server.send("DELETE", "/secret/foreign?versionId=null")).status, 403);
+    await Deno.remove(`${folder}/foreign`);
+    assertEquals((await preview("secret")).status, 200);
+    await server.must("DELETE", "/secret/known?versionId=null");
   });
 
   await t.step("accepts a directory to which no key maps, unless it holds a file", async () => {
