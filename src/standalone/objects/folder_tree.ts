@@ -27,6 +27,7 @@ import {
 } from "../../store/folder_tree.ts";
 import { prefixEnd } from "../../store/names.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
+import { describesFile } from "../../store/rows/object_row.ts";
 import { removeDeletedFolder } from "./deleted_folders.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { linkBlob } from "./restored_blob.ts";
@@ -189,8 +190,11 @@ function describeObstacle(
     return `The server's user is not permitted to delete ${path}. Change the permissions of its ` +
       "folder on the server first.";
   }
-  // A deletion by version ID first reads a file that has no recorded hash.
-  if (isDirectory || catalog.read.findObject(bucket, key)?.etag) return undefined;
+  if (isDirectory) return undefined;
+  // A deletion by version ID first reads a file that has no recorded hash, or has changed since.
+  const row = catalog.read.findObject(bucket, key);
+  const stat = files.stat(join(root.path, path));
+  if (stat === undefined || (row?.etag && describesFile(row, stat))) return undefined;
   if (findUnreadable(root, path) === undefined) return undefined;
   return `The server's user is not permitted to read ${path}. Change its permissions or remove ` +
     "it on the server first.";

@@ -58,6 +58,19 @@ Deno.test("the preview of a bucket's deletion", { ignore: !canRunUnprivileged() 
     await server.must("DELETE", "/secret/known?versionId=null");
   });
 
+  await t.step("refuses a known file that was rewritten and is unreadable", async () => {
+    await server.must("PUT", "/edited");
+    await server.must("PUT", "/edited/known", "a");
+    const file = `${program.dataDir}/edited/known`;
+    await until(() => existsSync(file));
+    await Deno.writeTextFile(`${program.dataDir}/replacement`, "longer", { mode: 0 });
+    await Deno.rename(`${program.dataDir}/replacement`, file);
+    assertStringIncludes((await preview("edited")).text, "not permitted to read known");
+    assertEquals((await server.send("DELETE", "/edited/known?versionId=null")).status, 403);
+    await Deno.chmod(file, 0o644);
+    assertEquals((await preview("edited")).status, 200);
+  });
+
   await t.step("accepts a directory to which no key maps, unless it holds a file", async () => {
     await server.must("PUT", "/odd");
     const folder = `${program.dataDir}/odd/name\r`;
