@@ -120,7 +120,7 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
           <Field
             label="Excluded buckets"
             {...bind("excluded")}
-            hint="Separate the names with commas. Caches are excluded in any case."
+            hint="Separate the names with commas. Caches are excluded by default."
           />
         )
         : (

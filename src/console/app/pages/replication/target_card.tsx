@@ -74,7 +74,7 @@ interface ServerTargetCardProps extends Omit<TargetCardProps, "target"> {
 }
 
 export function ServerTargetCard({ server, buckets, canChange, onChange }: ServerTargetCardProps) {
-  const { url, savedAt, excluded } = server;
+  const { url, savedAt, excluded, included } = server;
   const facts = {
     Buckets: counted(server.buckets, "bucket"),
     ...(/^https?:/.test(url) && { "Users and settings copied": formatTime(savedAt) }),
@@ -84,6 +84,7 @@ export function ServerTargetCard({ server, buckets, canChange, onChange }: Serve
       <Problems problems={server.problemDetails} onChange={onChange} />
       <p>
         All buckets except caches{excluded.length > 0 && ` and ${excluded.join(", ")}`}
+        {included.length > 0 && `, but including ${included.join(", ")}`}
         {!server.past && `, ${server.copiesDeletions ? "with" : "without"} deletions`}
         {server.isEncrypted && ", encrypted"}
       </p>
