@@ -343,6 +343,20 @@ for (const [ours, theirs] of [["wrong", undefined], [undefined, "wrong"]] as con
   });
 }
 
+Deno.test("an address that answers 503 is unreachable, and no secret is blamed", async () => {
+  await using a = new PeerNode({ name: "a" });
+  await using busy = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    () => new Response(null, { status: 503 }),
+  );
+  const address = `127.0.0.1:${busy.addr.port}`;
+  const error = await assertPeerError(
+    "unreachable",
+    () => a.transport.identify(address, LONG_TIMEOUT_MS),
+  );
+  assertEquals(error.message, `${address} is not ready, and answers with status 503`);
+});
+
 Deno.test("a second process with the same node id is refused with the reason", async () => {
   await using first = new PeerNode({ name: "a", advertise: "10.0.0.7:9000" });
   await using copy = new PeerNode({ name: "a" });
