@@ -112,8 +112,9 @@ export function MemberFolders({ values, onChange }: MemberFoldersProps) {
         ))}
       </ul>
       <p class="hint">
-        Access to a folder includes its subfolders, the versions of its files, and the files that
-        are deleted after you add the folder.
+        Access to a folder includes its subfolders, and the files that are deleted after you add the
+        folder. If the bucket has versions, it includes all of them, even those of files that were
+        deleted earlier.
       </p>
     </section>
   );
