@@ -7,6 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { eachLimited } from "../../src/base/async/concurrency.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
+import { environmentNumber } from "../support/seed.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import {
   hostOf,
@@ -22,7 +23,7 @@ import { filesBelow, makeTree } from "../support/disks/tree.ts";
 import { until, untilFinished } from "../support/until.ts";
 import { letCopiesRun } from "../support/copies/held_copies.ts";
 
-const FILES = IS_EXHAUSTIVE ? 20_000 : 200;
+const FILES = environmentNumber("ZS3_TEST_OBJECTS", IS_EXHAUSTIVE ? 20_000 : 200);
 const PEER = ["--distributed", "--discovery=off"];
 /** More requests than an idle copy sends within the timeout. */
 const REQUESTS_PER_STEP = 200;
