@@ -132,7 +132,11 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
         )}
       <div class="field-pair">
         <Field label="Region" {...bind("region")} placeholder="Automatic" />
-        <Field label="Limit in MB/s" {...bind("bandwidth")} placeholder="Unlimited" />
+        <Field
+          label="Limit in MB/s"
+          {...bind("bandwidth")}
+          placeholder="None, or unchanged"
+        />
       </div>
       {isWhole
         ? <Choice label="Keep earlier states for" {...bind("keep")} options={KEEP_DAYS} />
