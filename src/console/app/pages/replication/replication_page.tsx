@@ -5,7 +5,7 @@ import { listTargets, type TargetList } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Command } from "../../parts/command.tsx";
 import { DialogButton } from "../../parts/dialog.tsx";
-import { Empty, Pending, Refused } from "../../parts/states.tsx";
+import { Empty, OutOfDate, Pending, Refused } from "../../parts/states.tsx";
 import type { Loaded } from "../../parts/use_load.ts";
 import { usePolling } from "../../parts/use_polling.ts";
 import { AddRuleDialog } from "./add_rule_dialog.tsx";
@@ -38,6 +38,7 @@ export function ReplicationPage() {
           </div>
         )}
       </header>
+      {value && <OutOfDate error={error} />}
       <Targets {...{ value, error, reload }} />
     </>
   );
@@ -47,7 +48,7 @@ function Targets({ value, error, reload }: Loaded<TargetList>) {
   if (hasCode(error, "403")) {
     return <Refused>You do not have permission to see the state of replication.</Refused>;
   }
-  if (value === undefined || error) return <Pending error={error} onRetry={reload} />;
+  if (value === undefined) return <Pending error={error} onRetry={reload} />;
   const { targets, serverTargets = [], bucketsWithoutTarget = [], canChange } = value;
   const adminHint = !canChange && (
     <p class="hint">Only an administrator from the server's configuration can change targets.</p>
