@@ -8,9 +8,9 @@ import { Dialog } from "../parts/dialog.tsx";
 import { Field, useField } from "../parts/field.tsx";
 import { notify, warn } from "../parts/notices.tsx";
 
-const EFFECT = "Devices that signed in with the old password are signed out, and their shared " +
-  "links end. Apps that use it need the new one. The user's other access keys keep working, but " +
-  "their sessions and links can end too.";
+const EFFECT = "This replaces the old password or secret key. Devices that signed in with it are " +
+  "signed out, and their shared links end. Apps that use it need the new one. The user's other " +
+  "access keys keep working, but their sessions and links can end too.";
 
 export function ChangePasswordDialog(
   { onSignIn }: { readonly onSignIn: (session: Session) => void },

@@ -33,9 +33,9 @@ export function ShareDialog({ bucket, path }: { readonly bucket: string; readonl
       <CopyText label="Link" text={link?.url ?? ""} />
       {link && (
         <p class="hint">
-          Anyone with the link can read {subject} until{" "}
-          {formatDateTime(link.end)}. It ends earlier if you lose your own
-          access{client.session.signIn && " or your password changes"}.
+          Anyone with the link can read {subject} until {formatDateTime(link.end)}{" "}
+          at the latest. It ends earlier if you lose your own access{client.session.signIn &&
+            " or your password changes"}.
         </p>
       )}
     </Dialog>

@@ -113,8 +113,8 @@ export function MemberFolders({ values, onChange }: MemberFoldersProps) {
       </ul>
       <p class="hint">
         Access to a folder includes its subfolders, and the files that are deleted after you add the
-        folder. If the bucket has versions, it includes all of them, even those of files that were
-        deleted earlier.
+        folder. With versioning, it also includes the versions of the folder's files, even those of
+        files that were deleted earlier. Other policies can allow or deny more.
       </p>
     </section>
   );
