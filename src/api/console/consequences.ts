@@ -14,7 +14,7 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import { isRecorder } from "../../store/quota.ts";
 import { findExpiration, findRemovals, findUploadRule } from "../../store/rules/lifecycle.ts";
 import { isLocked } from "../../store/rules/object_lock.ts";
-import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
+import { copiesDeletions, isActive, targetsOf } from "../../store/rules/replication_targets.ts";
 import { mayExcludeFromVersioning } from "../../store/rules/versioning_exclusions.ts";
 import { Store } from "../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
@@ -129,9 +129,22 @@ async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
     `${count(total.files, "file")} and ${count(total.versions, "noncurrent version")} ` +
     `(${formatBytes(total.bytes)}) will be permanently deleted.`,
     ...uploads > 0 ? [`${count(uploads, "incomplete upload")} will be aborted.`] : [],
-    ...targetsOf(bucket.settings).some(isActive) ? ["The bucket's replication ends."] : [],
+    ...describeCopyLosses(bucket),
   ];
   return { effects, newestMs: total.newestMs };
+}
+
+/** The files are deleted before their bucket, so its targets still receive those deletions. */
+function describeCopyLosses({ settings }: BucketInfo): string[] {
+  const targets = targetsOf(settings).filter(isActive);
+  const loses = targets.some((it) => it.keepMs === undefined && copiesDeletions(it));
+  const expires = targets.some((it) => it.keepMs !== undefined && it.expiresRemovals);
+  return [
+    targets.length > 0 && "The bucket's replication ends.",
+    loses && "A target copies deletions until then, and can permanently lose these files too. " +
+      "To keep them there, remove that target first.",
+    expires && "A copy that keeps earlier states deletes these files when its period has passed.",
+  ].filter((text) => text !== false);
 }
 
 async function previewAcceptance({ admin, services }: Asking, { name }: BucketInfo) {

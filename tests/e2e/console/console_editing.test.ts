@@ -11,6 +11,7 @@ import { openAdministrator } from "../../console/editing/administrator.ts";
 import { testConsequences } from "../../console/editing/consequences.ts";
 import { testExclusions, testInForce } from "../../console/editing/in_force.ts";
 import { testRichSettings } from "../../console/editing/rich_settings.ts";
+import { testSideEffects } from "../../console/editing/side_effects.ts";
 import {
   testExcludedRestore,
   testLongSelections,
@@ -46,6 +47,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     await testRichSettings(step, user);
     await testStalePages(step, user);
     await testStatements(step, user);
+    await testSideEffects(step, user, program);
     assertEquals(user.faults, []);
   });
 }

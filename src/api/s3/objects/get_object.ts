@@ -88,6 +88,7 @@ async function completeHeaders(
   if (operation.versionId === undefined) Object.assign(headers, expirationHeader(info, services));
   const mtimeMs = findFileTimes(call)?.(info);
   if (mtimeMs !== undefined) headers[FILE_TIME] = formatFileTime(mtimeMs);
+  if (info.meta.linkTarget !== undefined) headers["x-zs3-symlink"] = "true";
   await addReplicationHeaders(call, info, headers);
   if (TAG_COUNT_HEADER in headers) await describeTags(call, info, headers);
 }

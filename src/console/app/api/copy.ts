@@ -6,6 +6,7 @@ import { readConsequences } from "./in_force.ts";
 import { abortUpload, beginUpload, completeUpload } from "./multipart.ts";
 import {
   datesOf,
+  findLinkWarnings,
   grantHeaders,
   mayHaveNullContent,
   NOT_INHERITED,
@@ -14,7 +15,7 @@ import {
   readTags,
   REPLACED,
 } from "./object_details.ts";
-import { dateOf, type VersionId } from "./objects.ts";
+import { dateOf, type Version, type VersionId } from "./objects.ts";
 import { hasCode } from "./server_error.ts";
 import { textOf } from "./xml.ts";
 
@@ -122,11 +123,21 @@ export async function restoreVersion(bucket: string, version: VersionId): Promis
   await copyObject(await openSource(bucket, version), { bucket, key: version.key });
 }
 
-/** Returns a warning for each thing that `restoreVersion` would destroy. */
+/**
+ * Returns a warning for each thing that `restoreVersion` would destroy. Throws if the version has
+ * been replaced since it was listed.
+ */
 export async function findRestoreLosses(
   bucket: string,
-  { key, versionId = "null" }: VersionId,
+  { key, versionId = "null", sizeBytes }: Version,
 ): Promise<readonly string[]> {
+  const headers = await readHeaders(bucket, { key, versionId });
+  const isResized = Number(headers.get("content-length")) !== sizeBytes;
+  if (versionId === "null" && (isResized || await isNullCurrent(bucket, key))) {
+    throw new Error(
+      "This version was replaced in the meantime, so nothing was restored. Reload the page.",
+    );
+  }
   const versions = await readConsequences({ action: "delete", bucket, keys: [key] })
     .catch(() => undefined);
   const overwrites = versionId !== "null" && !versions?.isVersioned &&
@@ -140,7 +151,13 @@ export async function findRestoreLosses(
     "ACL. The restored version gets a private ACL, so anyone who has access only through the " +
     "present one will lose it.";
   const isPrivate = grants !== undefined && Object.keys(grants).length === 0;
-  return [...overwrites ? [content] : [], ...isPrivate ? [] : [access]];
+  const links = findLinkWarnings(headers);
+  return [...overwrites ? [content] : [], ...isPrivate ? [] : [access], ...links];
+}
+
+function isNullCurrent(bucket: string, key: string): Promise<boolean> {
+  return readHeaders(bucket, { key })
+    .then((headers) => (headers.get("x-amz-version-id") ?? "null") === "null", () => false);
 }
 
 function sourceHeaders({ bucket, key, versionId, headers }: CopySource): RequestHeaders {

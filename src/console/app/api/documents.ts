@@ -6,6 +6,7 @@ import { readSetting, writeSetting } from "./bucket_settings.ts";
 import { client, pathOf } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
 import {
+  findLinkWarnings,
   grantHeaders,
   lockHeaders,
   NOT_INHERITED,
@@ -15,8 +16,11 @@ import {
   writeTags,
 } from "./object_details.ts";
 
-/** The field of a metadata document whose ACL the user may not read. It is not sent as a header. */
-export const UNREADABLE_ACL = "unreadable ACL";
+/** The field of a metadata document that says what saving it loses. It is not sent as a header. */
+export const WARNING = "warning";
+
+const ACL_RESET = "You may not read this object's ACL, so saving resets it to private. Anyone " +
+  "who has access only through that ACL will lose it.";
 
 /** The document is "" if the bucket has no policy. */
 export function bucketPolicySource(bucket: string): Source<string> {
@@ -49,10 +53,13 @@ export function metadataSource(bucket: string, key: string): Source<Values> {
         [...NOT_INHERITED, ...REPLACED, "content-type"].includes(name) ||
         name.startsWith("x-amz-meta-")
       );
+      const grants = await grantHeaders(bucket, key);
+      const warnings = [...findLinkWarnings(headers), ...grants ? [] : [ACL_RESET]];
       return {
         ...Object.fromEntries(repeated.map(([name, value]) => [name, decodeHeader(value)])),
         ...lockHeaders(headers),
-        ...await grantHeaders(bucket, key) ?? { [UNREADABLE_ACL]: "true" },
+        ...grants,
+        ...(warnings.length > 0 && { [WARNING]: warnings.join(" ") }),
         // The bucket's default may encrypt a plain file, which would otherwise get a new date.
         ...(!headers.has("x-amz-server-side-encryption") && { "x-zs3-file-time": "source" }),
         "x-amz-copy-source": path,
@@ -60,7 +67,7 @@ export function metadataSource(bucket: string, key: string): Source<Values> {
         "x-amz-metadata-directive": "REPLACE",
       };
     },
-    async write({ [UNREADABLE_ACL]: _, ...document }) {
+    async write({ [WARNING]: _, ...document }) {
       const pairs = listPairs(document).map(([name, value]) => [name, encodeHeader(value)]);
       await client.read({ method: "PUT", path, headers: Object.fromEntries(pairs) });
     },

@@ -15,6 +15,8 @@ export interface HistoryQuery extends ListRequest {
   readonly needsMoves?: boolean;
 }
 
+export type { Reach };
+
 /** The states of one key, newest first. */
 export type History = readonly Version[];
 

@@ -105,6 +105,13 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
   };
 }
 
+/** Returns a warning if a copy of this version onto its key would turn a link into a file. */
+export function findLinkWarnings(headers: Headers): readonly string[] {
+  const warning = "This is a symbolic link, which will be replaced by a copy of the file that it " +
+    "points to. Anyone who may read this name can then read that content.";
+  return headers.has("x-zs3-symlink") ? [warning] : [];
+}
+
 /** Returns the headers of a retention that has not ended, and of a legal hold that is on. */
 export function lockHeaders(headers: Headers): Record<string, string> {
   const isRetained = Date.parse(headers.get(RETAINED_UNTIL) ?? "") > Date.now();

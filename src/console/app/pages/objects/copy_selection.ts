@@ -13,7 +13,11 @@ import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_
 import { grantHeaders, lockHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
-import { listPublicFolders, withPublicFolder } from "../../forms/public_folders.ts";
+import {
+  findWiderPattern,
+  listPublicFolders,
+  withPublicFolder,
+} from "../../forms/public_folders.ts";
 import { formatCount } from "../../parts/format.ts";
 import { readFolderPermissions } from "../../parts/permissions.ts";
 import type { Task } from "../../parts/progress.tsx";
@@ -82,11 +86,13 @@ export async function copySelection(
     }
   }
   const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
-  const vacated = plan.verb === "copied"
-    ? []
-    : await findPublicWithin({ ...sources, keys: folders });
+  const policy = plan.verb === "copied" ? "" : await readEditablePolicy(sources.bucket, folders);
+  const vacated = listPublicFolders(policy, sources.bucket)
+    .filter((prefix) => folders.some((folder) => prefix.startsWith(folder)));
+  const wider = vacated.flatMap((it) => findWiderPattern(policy, sources.bucket, it) ?? []);
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
+    ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
     ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
     ...plan.verb === "copied" ? [] : await findVersionLoss(sources.bucket, sources.keys) ?? [],
   ];
@@ -229,11 +235,10 @@ async function findPublicWarnings(
   ].filter((warning) => warning !== false);
 }
 
-/** Returns the folders, among `keys` or below, whose public statements the user may remove. */
-async function findPublicWithin({ bucket, keys }: BucketKeys): Promise<string[]> {
-  if (keys.length === 0 || !(await readFolderPermissions(bucket)).publish) return [];
-  return listPublicFolders(await bucketPolicySource(bucket).read().catch(ignoreUnavailable), bucket)
-    .filter((prefix) => keys.some((key) => prefix.startsWith(key)));
+/** Returns the bucket policy if folders move and the user may change it, and otherwise "". */
+async function readEditablePolicy(bucket: string, folders: readonly string[]): Promise<string> {
+  if (folders.length === 0 || !(await readFolderPermissions(bucket)).publish) return "";
+  return await bucketPolicySource(bucket).read().catch(ignoreUnavailable) ?? "";
 }
 
 /** Returns a warning if any of the destination folders already exists. */

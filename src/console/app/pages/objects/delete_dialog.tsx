@@ -1,6 +1,6 @@
 /** Deletes a selection after confirmation. */
 
-import { findPast } from "../../api/history.ts";
+import { findPast, type Reach } from "../../api/history.ts";
 import { type Consequences, readConsequences } from "../../api/in_force.ts";
 import { deleteFolders, deleteObjects, ifUnchanged, inBatches } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
@@ -10,7 +10,7 @@ import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { Lines } from "../../parts/states.tsx";
 import { useVersionGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import { useShown } from "../../parts/use_shown.ts";
+import { CHANGED, useShown } from "../../parts/use_shown.ts";
 import { placeOf } from "./restore_selection.ts";
 import { objectPages, type Selection, type SelectionDialogProps } from "./selection.ts";
 import { reportDeletion } from "./undo_deletion.ts";
@@ -29,7 +29,7 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const names = entries.map(({ key }) => key);
   const keys = entries.length > KEYS_ASKED_MAX ? [path] : names;
   const [question, guard] = useVersionGuard(bucket);
-  const { value: past, error } = useLoad(() => findPast(bucket, path), []);
+  const { value: past, error, reload } = useLoad(() => findPast(bucket, path), []);
   const { state: versions, confirm } = useShown(() =>
     readConsequences({ action: "delete", bucket, keys }).catch(() => null)
   );
@@ -38,7 +38,13 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
     // Versioning may have been suspended since the dialog promised that the files can be restored.
     if (versions?.isVersioned) await confirm();
     await guard(entries.flatMap(({ key, isDeleted }) => isDeleted ? [] : key));
-    await deleteSelection(selection, task).finally(onChange);
+    const before = await findPast(bucket, path, AbortSignal.timeout(REACH_MS_MAX))
+      .catch(() => undefined);
+    if (before && (before.keepMs ?? 0) < (past?.keepMs ?? 0)) {
+      reload();
+      throw new Error(CHANGED);
+    }
+    await deleteSelection(selection, before, task).finally(onChange);
   };
   const subject = entries.length === 1 ? "this" : `${formatCount(entries.length)} entries`;
   return (
@@ -54,10 +60,12 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
 }
 
 /** Deletes the selection, and offers Undo for what was deleted, also after a failure or a stop. */
-async function deleteSelection(selection: Selection, { signal, report }: Task): Promise<void> {
+async function deleteSelection(
+  selection: Selection,
+  before: Reach | undefined,
+  { signal, report }: Task,
+): Promise<void> {
   const { bucket, entries } = selection;
-  const before = await findPast(bucket, placeOf(selection).path, AbortSignal.timeout(REACH_MS_MAX))
-    .catch(() => undefined);
   const refused: string[] = [];
   const deleted = new Set<string>();
   let count = 0;

@@ -1,7 +1,7 @@
 /** The dialog that edits an object's metadata or its tags, as a list of names and values. */
 
 import { useState } from "preact/hooks";
-import { metadataSource, tagsSource, UNREADABLE_ACL } from "../../api/documents.ts";
+import { metadataSource, tagsSource, WARNING } from "../../api/documents.ts";
 import type { Pairs } from "../../api/object_details.ts";
 import { findChanges, isSame, listPairs, type Values } from "../../forms/form.ts";
 import { METADATA_FORM, TAGS_FORM } from "../../forms/object_forms.ts";
@@ -43,6 +43,7 @@ export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: Pair
     setTyped(next);
   };
   const describe = (document: Values) => <PairList pairs={listPairs(form.read(document))} />;
+  const warning = title === "Metadata" && editor.document?.[WARNING];
   const [question, guard] = useVersionGuard(bucket);
   const save = async () => {
     if (title === "Metadata" && !isSame(editor.preview(), editor.document)) {
@@ -54,12 +55,7 @@ export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: Pair
     <EditorDialog {...{ title, describe, onSaved, onClose }} editor={{ ...editor, save }}>
       {question}
       <PairRows pairs={rows} onChange={change} />
-      {title === "Metadata" && editor.document?.[UNREADABLE_ACL] && (
-        <p class="warning">
-          You may not read this object's ACL, so saving resets it to private. Anyone who has access
-          only through that ACL will lose it.
-        </p>
-      )}
+      {warning && <p class="warning">{warning}</p>}
     </EditorDialog>
   );
 }

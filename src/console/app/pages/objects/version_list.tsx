@@ -36,9 +36,8 @@ export function VersionList(props: VersionListProps) {
     }
     const warnings = await findRestoreLosses(bucket, version);
     if (warnings.length > 0 && !await confirm(warnings)) return;
-    await restoreVersion(bucket, version);
+    await restoreVersion(bucket, version).finally(onChange);
     notify("Version restored");
-    onChange();
   };
   const mayRestore = ({ isDeleted, stateId }: Version) =>
     isDeleted && stateId === undefined ? may.deleteVersions : may.write;

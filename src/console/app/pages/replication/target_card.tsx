@@ -5,7 +5,7 @@ import type { ServerTargetReport } from "../../../../copies/replication/server/s
 import type { TargetReport } from "../../../../copies/replication/sync/target_report.ts";
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
 import { client } from "../../api/client.ts";
-import { readRules, removeRule } from "../../api/replication.ts";
+import { findRemovalWarnings, readRules, removeRule } from "../../api/replication.ts";
 import { ConfirmButton, Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import {
@@ -17,6 +17,7 @@ import {
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
+import { Warnings } from "../../parts/states.tsx";
 import { useShownAs } from "../../parts/use_shown.ts";
 import { Problems } from "../status/problem_card.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
@@ -206,7 +207,8 @@ function RemoveRuleDialog(props: Omit<TargetCardProps, "canChange"> & { rule: Re
     <Dialog title="Remove the rule?" action="Remove" isDanger onSubmit={submit}>
       <p class="key">{describe(rule)}</p>
       <p>Objects that only this rule selects will no longer be copied to {url}.</p>
-      <p>The objects there are kept.</p>
+      <p>Removing the rule deletes nothing there.</p>
+      <Warnings texts={findRemovalWarnings(state, rule)} />
     </Dialog>
   );
 }
