@@ -158,7 +158,7 @@ export async function testInForce(step, user): Promise<void> {
     await user.open("objects/site/pub/?key=pub/top", "Metadata");
     await sharePanelObject();
     await sees("Anyone with the link can read this object until");
-    const [, end] = /this object until (.*?)\. It ends/.exec(await user.text());
+    const [, end] = /this object until (.*?) at the latest/.exec(await user.text());
     assert(Date.parse(end) <= Date.parse(textOf(issued, "Expiration")), end);
     await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
   });

@@ -5,7 +5,7 @@ import { allow, policy } from "../../support/clients/actions.ts";
 import { ROOT } from "../../support/clients/console_browsers.ts";
 import { STALE } from "./administrator.ts";
 
-const LINK = "This is a symbolic link, which will be replaced by a copy";
+const LINK = "A symbolic link will become a copy of the file that it points to.";
 
 /** The server must have a mirror, which the last step removes. */
 export async function testSideEffects(step, user, { url, dataDir }): Promise<void> {
@@ -18,37 +18,65 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     );
 
   await step("a change of metadata and a restore warn before they replace a link", async () => {
-    await server.must("PUT", "/linked");
-    Deno.writeTextFileSync(`${dataDir}/linked/secret`, "secret");
-    Deno.symlinkSync("secret", `${dataDir}/linked/link`);
-    await user.open("objects/linked/?key=secret", "Download");
+    await server.must("PUT", "/links");
+    Deno.writeTextFileSync(`${dataDir}/links/secret`, "secret");
+    Deno.symlinkSync("secret", `${dataDir}/links/link`);
+    await user.open("objects/links/?key=secret", "Download");
     await press("Edit metadata");
     await user.valueOf("Value 1");
     assertNotMatch(await user.text(), /symbolic link/);
-    await user.open("objects/linked/?key=link", "Download");
+    await user.open("objects/links/?key=link", "Download");
     await press("Edit metadata");
     await sees(LINK);
     await press("Save");
     await seesDialogs(0);
-    assert(Deno.lstatSync(`${dataDir}/linked/link`).isSymlink);
+    assert(Deno.lstatSync(`${dataDir}/links/link`).isSymlink);
 
-    await setVersioning("linked", "Enabled");
-    await server.must("PUT", "/linked/link", "plain");
-    await user.open("objects/linked/?key=link", "Versions");
+    await setVersioning("links", "Enabled");
+    await server.must("PUT", "/links/link", "plain");
+    await user.open("objects/links/?key=link", "Versions");
     await press("Restore");
     await sees(LINK);
     await press("Cancel");
-    assertEquals(await user.read("/linked/link"), "plain");
+    assertEquals(await user.read("/links/link"), "plain");
+  });
+
+  await step("a move asks before it replaces a link", async () => {
+    await server.must("PUT", "/moving");
+    await server.must("PUT", "/moving/deep/a", "a");
+    Deno.writeTextFileSync(`${dataDir}/moving/secret`, "secret");
+    Deno.symlinkSync("secret", `${dataDir}/moving/link`);
+    await user.open("objects/moving/", "secret");
+    await user.select("link");
+    await press("Move", "deep/");
+    await sees("moving/deep/");
+    await press("Move");
+    await sees(LINK);
+    assertEquals((await server.send("HEAD", "/moving/deep/link")).status, 404);
+    await press("Continue");
+    await seesDialogs(0);
+    assertEquals(await user.read("/moving/deep/link"), "secret");
+  });
+
+  await step("Undo says that a lock stays with the noncurrent version", async () => {
+    await server.must("PUT", "/onhold", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    await server.must("PUT", "/onhold/a", "a", { "x-amz-object-lock-legal-hold": "ON" });
+    await user.open("objects/onhold/", "Show deleted");
+    await user.select("a");
+    await press("Delete");
+    await seesDialogs(1);
+    await press("Delete", "Undo");
+    await sees("1 file restored. Any earlier retention or legal hold stays with the noncurrent");
   });
 
   await step("a restore refuses a version that has been replaced", async () => {
-    await server.must("PUT", "/replaced");
-    await server.must("PUT", "/replaced/a", "old");
-    await setVersioning("replaced", "Enabled");
-    await server.must("PUT", "/replaced/a", "two");
-    await user.open("objects/replaced/?key=a", "Versions");
-    await setVersioning("replaced", "Suspended");
-    await server.must("PUT", "/replaced/a", "new");
+    await server.must("PUT", "/nulls");
+    await server.must("PUT", "/nulls/a", "old");
+    await setVersioning("nulls", "Enabled");
+    await server.must("PUT", "/nulls/a", "two");
+    await user.open("objects/nulls/?key=a", "Versions");
+    await setVersioning("nulls", "Suspended");
+    await server.must("PUT", "/nulls/a", "new");
     await press("Restore");
     await sees("This version was replaced in the meantime");
   });
@@ -99,6 +127,23 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await seesDialogs(0);
     await press("Remove the rule: Keys that start with keep/, without deletions");
     await sees("Deleting such an object will permanently delete its copy.");
+  });
+
+  await step("a wider rule asks before it overrides one without deletions", async () => {
+    await user.open("replication", "keep/");
+    assertNotMatch(await user.text(), /overridden/);
+    await press("Add rule");
+    await fill("Source bucket", "sender");
+    await fill("Target URL", `${url}/receiver`);
+    await fill("Target access key", ROOT.accessKeyId);
+    await fill("Target secret key", ROOT.secretAccessKey);
+    await fill("When an object is deleted", "true");
+    await fill("Key prefix", "ke");
+    await sees("Also copy the deletions of keep/");
+    assert(await user.page.$eval("dialog [type=submit]", (it) => it.disabled));
+    await user.click("dialog [type=checkbox]");
+    await press("Add");
+    await sees("Keys that start with keep/, without deletions (overridden by a rule above)");
   });
 
   await step("a deletion stops if the copy that it promised is gone", async () => {

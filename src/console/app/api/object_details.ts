@@ -105,10 +105,10 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
   };
 }
 
-/** Returns a warning if a copy of this version onto its key would turn a link into a file. */
+/** Returns a warning if this version is a symbolic link, which a copy turns into a file. */
 export function findLinkWarnings(headers: Headers): readonly string[] {
-  const warning = "This is a symbolic link, which will be replaced by a copy of the file that it " +
-    "points to. Anyone who may read this name can then read that content.";
+  const warning = "A symbolic link will become a copy of the file that it points to. Anyone who " +
+    "may read the copy's name can then read that content.";
   return headers.has("x-zs3-symlink") ? [warning] : [];
 }
 

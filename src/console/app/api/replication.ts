@@ -72,21 +72,6 @@ export async function readRules(bucket: string, id: string): Promise<readonly Re
   return targets.find((it) => it.bucket === bucket && it.id === id)?.rules ?? [];
 }
 
-/** Returns a warning if a rule keeps the copies of objects that a later rule would delete. */
-export function findRemovalWarnings(
-  rules: readonly ReplicationRule[],
-  { id, prefix, isEnabled, copiesDeletions }: ReplicationRule,
-): readonly string[] {
-  const isShield = isEnabled && !copiesDeletions &&
-    rules.slice(rules.findIndex((it) => it.id === id) + 1).some((it) =>
-      it.isEnabled && it.copiesDeletions &&
-      (prefix.startsWith(it.prefix) || it.prefix.startsWith(prefix))
-    );
-  const warning = "A rule with deletions will then apply to some or all of these keys. " +
-    "Deleting such an object will permanently delete its copy.";
-  return isShield ? [warning] : [];
-}
-
 /** Removes one of several rules of a bucket, and keeps the rule's target. */
 export async function removeRule(bucket: string, { id }: ReplicationRule): Promise<void> {
   const document = await readSetting(bucket, "replication");

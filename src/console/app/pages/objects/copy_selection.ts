@@ -10,7 +10,7 @@ import {
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
 import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_force.ts";
-import { grantHeaders, lockHeaders } from "../../api/object_details.ts";
+import { findLinkWarnings, grantHeaders, lockHeaders } from "../../api/object_details.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import {
@@ -151,6 +151,9 @@ async function copyOne(
   const keepsAcl = isMove && bucket === from.bucket;
   let copied: CopySource | undefined;
   let writtenKey = toKey;
+  const ask = async (warning: string, refusal: string) => {
+    if (!await batch.accepts(warning)) throw new Error(refusal);
+  };
   const send = async (key: string, condition: RequestHeaders) => {
     writtenKey = key; // The user may choose to keep both files.
     // The key of a folder's marker would name the whole folder.
@@ -162,13 +165,10 @@ async function copyOne(
     }
     const source = copied ??= await openSource(from.bucket, from);
     const isLocked = Object.keys(lockHeaders(source.headers)).length > 0;
-    if (isMove && isLocked && !await batch.accepts(LOCK_LEFT)) {
-      throw new Error("It stays where it is, with its lock.");
-    }
+    if (isMove && isLocked) await ask(LOCK_LEFT, "It stays where it is, with its lock.");
+    for (const text of findLinkWarnings(source.headers)) await ask(text, "It stays a link.");
     const grants = keepsAcl ? await grantHeaders(bucket, from.key) : {};
-    if (grants === undefined && mayRename && !await batch.accepts(ACL_RESET)) {
-      throw new Error("It stays where it is, with its ACL.");
-    }
+    if (!grants && mayRename) await ask(ACL_RESET, "It stays where it is, with its ACL.");
     try {
       await copyObject(source, { bucket, key, condition, grants: grants ?? {}, signal });
     } catch (error) {

@@ -4,7 +4,7 @@
  */
 
 import type { Reach } from "../../../../api/admin/past_endpoints.ts";
-import { readVersioning } from "../../api/bucket_settings.ts";
+import { readSetting, readVersioning } from "../../api/bucket_settings.ts";
 import { splitKeys } from "../../api/objects.ts";
 import { readEvents } from "../../api/restore.ts";
 import { messageOf } from "../../api/server_error.ts";
@@ -31,6 +31,7 @@ interface Tally {
   fault?: string | undefined;
 }
 
+const LOCKS_STAY = ". Any earlier retention or legal hold stays with the noncurrent version";
 /** The longest time for which a dry run delays the notice. */
 const PREVIEW_MS_MAX = 3_000;
 /** The number of restorable files at which a dry run ends. Checking 20,000 takes half a minute. */
@@ -77,7 +78,8 @@ async function undo(deletion: Deletion): Promise<void> {
   try {
     const { added, newer, fault } = await notifyDuring("Restoring…", undelete(deletion, false));
     const missing = deletion.keys.length - added - newer;
-    const text = `${counted(added, "file")} restored`;
+    const lock = await readSetting(deletion.selection.bucket, "object-lock").catch(() => undefined);
+    const text = `${counted(added, "file")} restored${lock && added > 0 ? LOCKS_STAY : ""}`;
     if (newer === 0 && missing <= 0 && fault === undefined) return notify(text);
     warn(
       [

@@ -1,12 +1,12 @@
 /** The dialog that adds a replication rule, together with its target. */
 
 import { useState } from "preact/hooks";
-import type { ServerTargetReport } from "../../../../copies/replication/server/server_report.ts";
 import { listBuckets } from "../../api/buckets.ts";
-import { addTarget } from "../../api/replication.ts";
+import { addTarget, type TargetList } from "../../api/replication.ts";
+import { findAdditionRisk } from "../../api/replication_risks.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
-import { capitalize, formatKeep } from "../../parts/format.ts";
+import { capitalize } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
@@ -40,8 +40,8 @@ const DELETIONS = {
 export interface AddRuleDialogProps {
   /** Whether the target receives the whole server instead of one bucket. */
   readonly isWhole: boolean;
-  /** The existing targets for the whole server. */
-  readonly known: readonly ServerTargetReport[];
+  /** The existing targets. */
+  readonly known: TargetList | undefined;
   /** Receives the id of the target if its new recovery key must be shown. */
   readonly onAdded: (newKeyId?: string) => void;
 }
@@ -49,19 +49,20 @@ export interface AddRuleDialogProps {
 export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
   const { value: buckets = [] } = useLoad(listBuckets, []);
   const [form, setForm] = useState(EMPTY);
-  const [isConfirmed, setConfirmed] = useState(false);
+  const [accepted, setAccepted] = useState("");
   const [encrypts, setEncrypts] = useState(false);
   const keepMs = parseInt(form.keep) * DAY_MS || undefined;
   const copiesDeletions = form.deletions === "" ? undefined : form.deletions === "true";
-  const shortened = known.find((it) =>
-    keepMs && keepMs < (it.keepMs ?? 0) && mayName(form.url, it.url)
-  );
+  const prefix = form.prefix || undefined;
+  const bucket = isWhole ? undefined : form.bucket.trim();
+  const risk = known &&
+    findAdditionRisk(known, { ...form, prefix, keepMs, copiesDeletions }, bucket);
   const bind = (name: keyof typeof EMPTY) => ({
     value: form[name],
     onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),
   });
   const submit = async () => {
-    if (!isWhole && form.bucket.trim() === "") throw new Error("Choose the bucket to copy.");
+    if (bucket === "") throw new Error("Choose the bucket to copy.");
     const target = {
       url: form.url.trim(),
       accessKeyId: form.accessKeyId.trim(),
@@ -73,7 +74,7 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     const excluded = form.excluded.split(/[\s,]+/).filter(Boolean);
     const { fallbacks, newKeyId } = isWhole
       ? await addTarget({ ...target, excluded, ...(encrypts && { encrypts }) })
-      : await addTarget({ ...target, prefix: form.prefix || undefined }, form.bucket.trim());
+      : await addTarget({ ...target, prefix }, bucket);
     const notes = fallbacks.map((text) => `${capitalize(text)}.`);
     notify([isWhole ? "Added the target." : "Added the rule.", ...notes].join(" "));
     onAdded(newKeyId);
@@ -82,7 +83,7 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     <Dialog
       title={isWhole ? "Copy the whole server" : "Add a replication rule"}
       action="Add"
-      isDisabled={shortened !== undefined && !isConfirmed}
+      isDisabled={risk !== undefined && risk.label !== accepted}
       onSubmit={submit}
     >
       {isWhole && (
@@ -156,22 +157,15 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
           onChange={setEncrypts}
         />
       )}
-      {shortened && (
+      {risk && (
         <Switch
-          label={`Permanently delete the states older than ${formatKeep(keepMs ?? 0)}`}
-          hint={`${shortened.url} keeps them for ${formatKeep(shortened.keepMs ?? 0)} now.`}
-          isOn={isConfirmed}
-          onChange={setConfirmed}
+          {...risk}
+          isOn={risk.label === accepted}
+          onChange={(isOn) => setAccepted(isOn ? risk.label : "")}
         />
       )}
     </Dialog>
   );
-}
-
-/** Compares loosely, because the server also accepts other spellings, such as `BUCKET.HOST`. */
-function mayName(typed: string, url: string): boolean {
-  const text = (URL.parse(typed)?.href ?? typed).toLowerCase();
-  return (url.toLowerCase().match(/\w+/g) ?? []).every((word) => text.includes(word));
 }
 
 /** Converts megabytes per second to bytes per second. An empty string means no limit. */

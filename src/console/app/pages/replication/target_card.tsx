@@ -5,7 +5,8 @@ import type { ServerTargetReport } from "../../../../copies/replication/server/s
 import type { TargetReport } from "../../../../copies/replication/sync/target_report.ts";
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
 import { client } from "../../api/client.ts";
-import { findRemovalWarnings, readRules, removeRule } from "../../api/replication.ts";
+import { readRules, removeRule } from "../../api/replication.ts";
+import { findRemovalWarnings, isOverridden } from "../../api/replication_risks.ts";
 import { ConfirmButton, Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import {
@@ -183,7 +184,10 @@ function RuleList(props: Omit<TargetCardProps, "canChange">) {
     <ul class="rules">
       {rules.map((rule) => (
         <li key={rule.id}>
-          <span>{describe(rule)}</span>
+          <span>
+            {describe(rule)}
+            {isOverridden(rules, rule) && " (overridden by a rule above)"}
+          </span>
           {rules.length > 1 && !isDeclared && (
             <DialogButton
               kind="quiet"
