@@ -6,6 +6,7 @@ import { listDeleted, verifyDeleted } from "../../copies/replication/verify/veri
 import { omitPlainFailures } from "../../copies/replication/sync/plain_failures.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { VerifiedBatch, VerifyQuery } from "../../copies/replication/verify/verify_batch.ts";
+import { chooseRules } from "../../copies/replication/targets/rule_changes.ts";
 import {
   idOfName,
   normalizeUrl,
@@ -296,10 +297,6 @@ function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetS
   const url = fields.string("url") ?? "";
   const prefix = fields.string("prefix");
   const old = known.find((target) => target.url === normalizeUrl(url));
-  const kept = old?.rules.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix) ?? [];
-  const deletes = (prefix: string): boolean =>
-    copiesDeletions ?? old?.rules.find((rule) => rule.prefix === prefix)?.copiesDeletions ?? false;
-  const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
   const spec = {
     url,
     accessKeyId: fields.string("accessKeyId") ?? "",
@@ -308,7 +305,7 @@ function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetS
     region: fields.string("region") ?? old?.region,
     bytesPerSecond: (fields.integer("bytesPerSecond", 0) ?? old?.bytesPerSecond) || undefined,
     keepMs: fields.integer("keepMs", 0),
-    rules: prefixes.map((prefix) => ({ prefix, copiesDeletions: deletes(prefix) })),
+    rules: chooseRules(old?.rules ?? [], prefix, copiesDeletions),
   };
   fields.refuseOthers();
   return spec;

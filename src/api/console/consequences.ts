@@ -8,6 +8,12 @@ import { accessDenied, invalidArgument, S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { count, DAY_MS, formatBytes } from "../../base/quantities.ts";
+import {
+  chooseRules,
+  findUnprotected,
+  withRules,
+} from "../../copies/replication/targets/rule_changes.ts";
+import { normalizeUrl } from "../../copies/replication/targets/target_store.ts";
 import { allUploads, allVersions, infoOf } from "../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -34,6 +40,13 @@ export type PlannedAction =
   & (
     | { readonly action: "deleteBucket" | "accept" | "clearCache" }
     | { readonly action: "evict"; readonly bytes: number; readonly dropsUnsent?: boolean }
+    | {
+      readonly action: "addRule";
+      readonly url: string;
+      readonly prefix: string | undefined;
+      readonly copiesDeletions: boolean | undefined;
+    }
+    | { readonly action: "removeRule"; readonly url: string; readonly id: string }
     /** `rules` is a lifecycle configuration. */
     | { readonly action: "expire"; readonly rules: string }
     /** A key that ends in a slash, or is empty, stands for everything below it. */
@@ -73,6 +86,8 @@ const PREVIEWS = new Map<string | undefined, Preview>([
   ["accept", previewAcceptance],
   ["clearCache", previewClearing],
   ["evict", previewEviction],
+  ["addRule", previewRuleChange],
+  ["removeRule", previewRuleChange],
   ["expire", previewExpiry],
   ["delete", previewDeletion],
   ["overwrite", previewOverwriting],
@@ -87,9 +102,8 @@ export async function answerConsequences(
   const fields = await readCommandBody(admin, authentication);
   const preview = PREVIEWS.get(fields.string("action"));
   const name = fields.string("bucket") ?? "";
-  if (preview === undefined || !isOperatorBucketName(name)) {
-    throw invalidArgument("The request needs a bucket and a known action.");
-  }
+  if (preview === undefined) throw invalidArgument("The request needs a known action.");
+  if (!isOperatorBucketName(name)) throw new S3Error("InvalidBucketName");
   const request = openIncomingRequest(raw, requestId, progress.sender);
   const asking = { caller: authentication.caller, request, services, admin, turn: new TimeSlice() };
   const bucket = await services.store.findBucket(name);
@@ -177,6 +191,24 @@ async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Field
   const bytes = fields.integer("bytes", 1, Number.MAX_SAFE_INTEGER) ?? 0;
   const quota = { bytes, ...(fields.boolean("dropsUnsent") && { dropsUnsent: true as const }) };
   return await announceEviction(asking.services, bucket, quota);
+}
+
+/** Names the keys whose deletions a target starts to copy. With an `id`, that rule is removed. */
+async function previewRuleChange(asking: Asking, { name, settings }: BucketInfo, fields: Fields) {
+  const actions = ["PutReplicationConfiguration"];
+  await requireAccess(asking, { need: "own", actions, bucket: name });
+  const url = normalizeUrl(fields.string("url") ?? "");
+  const rules = targetsOf(settings).find((target) => target.url === url)?.rules ?? [];
+  const id = fields.string("id");
+  const added = chooseRules(rules, fields.string("prefix"), fields.boolean("copiesDeletions"));
+  const changed = id === undefined
+    ? withRules(rules, added, "", [])
+    : rules.filter((it) => it.id !== id);
+  const effects = findUnprotected(rules, changed).map((prefix) =>
+    `Deleting an object${prefix && ` that starts with ${prefix}`} will then permanently delete ` +
+    "its copy, which is kept now."
+  );
+  return { effects };
 }
 
 /** Applies the rules with the code of the lifecycle job, at the time of its next daily run. */

@@ -149,7 +149,10 @@ export function ruleTargets(targets: readonly ReplicationTarget[]): ReplicationT
 }
 
 /** Returns the rule that applies to the key, or undefined if the key is not replicated. */
-export function findRule({ rules }: ReplicationTarget, key: string): ReplicationRule | undefined {
+export function findRule(
+  { rules }: Pick<ReplicationTarget, "rules">,
+  key: string,
+): ReplicationRule | undefined {
   return rules.find(({ isEnabled, prefix }) => isEnabled && key.startsWith(prefix));
 }
 

@@ -6,6 +6,8 @@ import { ROOT } from "../../support/clients/console_browsers.ts";
 import { STALE } from "./administrator.ts";
 
 const LINK = "A symbolic link will become a copy of the file that it points to.";
+const UNPROTECTED =
+  "Deleting an object that starts with keep/ will then permanently delete its copy";
 
 /** The server must have a mirror, which the last step removes. */
 export async function testSideEffects(step, user, { url, dataDir }): Promise<void> {
@@ -41,21 +43,24 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(await user.read("/links/link"), "plain");
   });
 
-  await step("a move asks before it replaces a link", async () => {
+  await step("a move asks before it replaces a link, and moves its target last", async () => {
     await server.must("PUT", "/moving");
     await server.must("PUT", "/moving/deep/a", "a");
     Deno.writeTextFileSync(`${dataDir}/moving/secret`, "secret");
     Deno.symlinkSync("secret", `${dataDir}/moving/link`);
     await user.open("objects/moving/", "secret");
-    await user.select("link");
+    for (const name of ["link", "secret"]) await user.select(name);
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move");
     await sees(LINK);
     assertEquals((await server.send("HEAD", "/moving/deep/link")).status, 404);
+    assertEquals(await user.read("/moving/link"), "secret");
     await press("Continue");
     await seesDialogs(0);
-    assertEquals(await user.read("/moving/deep/link"), "secret");
+    for (const name of ["link", "secret"]) {
+      assertEquals(await user.read(`/moving/deep/${name}`), "secret");
+    }
   });
 
   await step("Undo says that a lock stays with the noncurrent version", async () => {
@@ -122,11 +127,11 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await user.open("replication", "keep/");
     await press("Remove the rule: All objects, with deletions");
     await sees("Removing the rule deletes nothing there.");
-    assertNotMatch(await user.text(), /will permanently delete/);
+    assertNotMatch(await user.text(), /permanently delete/);
     await press("Cancel");
     await seesDialogs(0);
     await press("Remove the rule: Keys that start with keep/, without deletions");
-    await sees("Deleting such an object will permanently delete its copy.");
+    await sees(UNPROTECTED);
   });
 
   await step("a wider rule asks before it overrides one without deletions", async () => {
@@ -139,10 +144,9 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await fill("Target secret key", ROOT.secretAccessKey);
     await fill("When an object is deleted", "true");
     await fill("Key prefix", "ke");
-    await sees("Also copy the deletions of keep/");
-    assert(await user.page.$eval("dialog [type=submit]", (it) => it.disabled));
-    await user.click("dialog [type=checkbox]");
     await press("Add");
+    await sees(UNPROTECTED);
+    await press("Continue");
     await sees("Keys that start with keep/, without deletions (overridden by a rule above)");
   });
 

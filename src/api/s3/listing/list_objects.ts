@@ -2,7 +2,7 @@
 
 import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
-import type { ListPage, ListPosition } from "../../../store/object_store.ts";
+import type { ListPage, ListPosition, ObjectInfo } from "../../../store/object_store.ts";
 import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
 import { type FileTimeOf, findFileTimes } from "../file_times.ts";
@@ -87,13 +87,15 @@ function entryElements(
       const { object } = entry;
       const key = text(terms.name(object.key));
       const facts = terms.objectElements(object, ownerOf(object)) + (metadata?.get(object) ?? "") +
-        fileTimeElement(fileTimeOf?.(object));
+        (fileTimeOf ? fileElement(object, fileTimeOf) : "");
       objects.push(markup(`<Contents><Key>${key}</Key>${facts}</Contents>`));
     }
   }
   return [...objects, ...prefixes];
 }
 
-function fileTimeElement(mtimeMs: number | undefined): string {
+function fileElement(object: ObjectInfo, fileTimeOf: FileTimeOf): string {
+  if (object.meta.linkTarget !== undefined) return "<Symlink>true</Symlink>";
+  const mtimeMs = fileTimeOf(object);
   return mtimeMs === undefined ? "" : `<FileTime>${formatXmlDate(mtimeMs)}</FileTime>`;
 }

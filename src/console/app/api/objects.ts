@@ -14,6 +14,8 @@ export interface Entry extends VersionId {
   readonly modified: Date | undefined;
   /** The earlier date that the object's file has kept through an upload, a copy or a restore. */
   readonly fileDate?: Date | undefined;
+  /** Whether the object is a symbolic link. Only a listing with `needsFileDates` says so. */
+  readonly isLink?: boolean;
   /** The ETag, which a state in a copy lacks. */
   readonly etag?: string;
   /** The object as S3 lists it, if this entry comes from a history. */
@@ -155,6 +157,7 @@ function versionOf(element: Element): Version {
     etag: textOf(element, "ETag").replaceAll('"', ""),
     modified: new Date(textOf(element, "LastModified")),
     fileDate: fileTime === "" ? undefined : new Date(fileTime),
+    isLink: textOf(element, "Symlink") === "true",
     isDeleted: element.localName === "DeleteMarker",
   };
 }

@@ -2,6 +2,7 @@
 
 import type { EraseReport } from "../../../copies/replication/erase/erase.ts";
 import type { ReplicationOverview } from "../../../copies/replication/reports.ts";
+import type { ServerTargetReport } from "../../../copies/replication/server/server_report.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";
 import { client } from "./client.ts";
@@ -28,6 +29,21 @@ export interface NewTarget {
 
 export function listTargets(signal?: AbortSignal): Promise<TargetList> {
   return client.readAdmin("replication", signal);
+}
+
+/** Returns the target for the whole server whose past a new period would shorten. */
+export function findShortened(
+  known: readonly ServerTargetReport[],
+  url: string,
+  keepMs: number | undefined,
+): ServerTargetReport | undefined {
+  return known.find((it) => keepMs && keepMs < (it.keepMs ?? 0) && mayName(url, it.url));
+}
+
+/** Compares loosely, because the server also accepts other spellings, such as `BUCKET.HOST`. */
+function mayName(typed: string, url: string): boolean {
+  const text = (URL.parse(typed)?.href ?? typed).toLowerCase();
+  return (url.toLowerCase().match(/\w+/g) ?? []).every((word) => text.includes(word));
 }
 
 export interface AddedTarget {

@@ -24,16 +24,22 @@ export function useConfirmation(title: string, action: string) {
   return [question, confirm] as const;
 }
 
+/** Returns the open dialog, and a function that shows any warnings and throws if they are declined. */
+export function useGuard(title: string) {
+  const [question, confirm] = useConfirmation(title, "Continue");
+  const guard = async (warnings: readonly string[]): Promise<void> => {
+    if (warnings.length > 0 && !await confirm(warnings)) throw new Error("Nothing was changed.");
+  };
+  return [question, guard] as const;
+}
+
 /**
  * Returns the open dialog, and a function to call before keys are written or deleted. It asks if
  * that destroys a noncurrent version, and throws if the user declines.
  */
 export function useVersionGuard(bucket: string) {
-  const [question, confirm] = useConfirmation("Delete noncurrent versions too?", "Continue");
-  const guard = async (keys: readonly string[]): Promise<void> => {
-    const warnings = await findVersionLoss(bucket, keys) ?? [];
-    if (warnings.length > 0 && !await confirm(warnings)) throw new Error("Nothing was changed.");
-  };
+  const [question, ask] = useGuard("Delete noncurrent versions too?");
+  const guard = async (keys: readonly string[]) => ask(await findVersionLoss(bucket, keys) ?? []);
   return [question, guard] as const;
 }
 

@@ -52,7 +52,7 @@ export interface TargetSpec extends RemoteTarget {
    */
   readonly encryption?: "on" | "off" | "undecided" | undefined;
   /** The rules to add. Each replaces any rule of the target that has the same prefix. */
-  readonly rules: readonly Pick<ReplicationRule, "prefix" | "copiesDeletions">[];
+  readonly rules: readonly AddedRule[];
 }
 
 /** A target from the server's configuration. */
@@ -60,6 +60,7 @@ export interface DeclaredTarget extends TargetSpec, Partial<BucketChoice> {
   /** The bucket's name, or ALL_BUCKETS. */
   readonly bucket: string;
 }
+import { type AddedRule, byPriority, withRules } from "./rule_changes.ts";
 
 export interface LostTarget extends StoredTarget {
   readonly url: string;
@@ -302,27 +303,6 @@ export async function findStoredKey(
 ): Promise<string | undefined> {
   const opened = isEncrypted && await cipher.decrypt(sealed);
   return opened && parseCredentials(opened.text).recoveryKey;
-}
-
-/** Adds rules to those of one target. A new rule outranks all rules of the bucket. */
-function withRules(
-  old: readonly ReplicationRule[],
-  added: TargetSpec["rules"],
-  targetId: string,
-  others: readonly ReplicationRule[],
-): ReplicationRule[] {
-  let highest = Math.max(0, ...[...old, ...others].map(({ priority }) => priority));
-  const rules = new Map(old.map((rule) => [rule.prefix, rule]));
-  for (const { prefix, copiesDeletions } of added) {
-    const { id, priority } = rules.get(prefix) ??
-      { id: `${targetId}-${++highest}`, priority: highest };
-    rules.set(prefix, { id, priority, prefix, copiesDeletions, isEnabled: true });
-  }
-  return byPriority([...rules.values()]);
-}
-
-function byPriority(rules: readonly ReplicationRule[]): ReplicationRule[] {
-  return rules.toSorted((a, b) => b.priority - a.priority);
 }
 
 /** Serializes the fields that affect what is copied. */

@@ -108,10 +108,13 @@ export async function copySelection(
       isFolder || !folders.some((folder) => key.startsWith(folder))
     );
     const rest = isRename ? await listSelection({ ...selection, entries }, task) : objects;
-    await forEachObject(rest, plan.verb, task, async ({ key }) => {
-      const source = { bucket: selection.bucket, key };
-      if (!await copyOne(source, targetOf(key), plan, batch, task.signal)) skipped.push(key);
-    });
+    // A symbolic link can be copied only while its target is still in place.
+    for (const pass of [rest.filter((it) => it.isLink), rest.filter((it) => !it.isLink)]) {
+      await forEachObject(pass, plan.verb, task, async ({ key }) => {
+        const source = { bucket: selection.bucket, key };
+        if (!await copyOne(source, targetOf(key), plan, batch, task.signal)) skipped.push(key);
+      });
+    }
     // This removes the old folders, now that their last objects have moved.
     const emptied = merged.filter((folder) => !skipped.some((key) => key.startsWith(folder)));
     const [left] = await renameFolders(emptied, plan, task);

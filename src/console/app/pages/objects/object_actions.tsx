@@ -119,11 +119,7 @@ export function SelectionActions(props: SelectionActionsProps) {
     <div class="buttons selection">
       <strong>{extent === "loaded" ? `Only the first ${count}` : count} selected</strong>
       {only?.isFolder === false
-        ? (
-          <Button icon="download" onPress={() => startDownload(bucket, only)}>
-            Download
-          </Button>
-        )
+        ? <Button icon="download" onPress={() => startDownload(bucket, only)}>Download</Button>
         : button("zip", "download", "Download ZIP")}
       {at === undefined
         ? (

@@ -42,9 +42,11 @@ export interface ObjectProps {
 const CONCURRENT_OBJECTS = 5;
 
 /** Yields the objects in a folder and its subfolders, one list page at a time. */
-export async function* objectPages({ bucket, prefix, at }: Folder) {
+export async function* objectPages({ bucket, prefix, at }: Folder, needsFileDates = false) {
   if (at !== undefined) return yield* objectPagesAt({ bucket, path: prefix, depth: "all" }, at);
-  for await (const { entries } of entryPages({ bucket, prefix, delimiter: "" })) yield entries;
+  for await (const page of entryPages({ bucket, prefix, delimiter: "", needsFileDates })) {
+    yield page.entries;
+  }
 }
 
 /** Returns the selected objects and those in the selected folders. Throws beyond `countMax`. */
@@ -56,7 +58,8 @@ export async function listSelection(
   // A search can find both a folder and the objects in it.
   const objects = new Map<string, Entry>();
   for (const entry of selection.entries) {
-    const pages = entry.isFolder ? objectPages({ ...selection, prefix: entry.key }) : [[entry]];
+    const { key: prefix, isFolder } = entry;
+    const pages = isFolder ? objectPages({ ...selection, prefix }, true) : [[entry]];
     for await (const page of pages) {
       signal.throwIfAborted();
       for (const object of page) objects.set(object.key, object);

@@ -50,13 +50,9 @@ export async function reportDeletion(text: string, deletion: Deletion): Promise<
   // A slow copy may still have the files, and Undo itself reports those that did not return.
   const count = await countRestorable(deletion, signal).catch(() => signal.aborted ? length : 0);
   if (count === 0) return notify(text);
-  const share = `${text}. Only ${formatCount(count)} of ${
-    counted(length, "file")
-  } can be restored.`;
-  notifyWithUndo(
-    count < Math.min(length, PREVIEW_FILES_MAX) ? share : text,
-    () => undo(deletion),
-  );
+  const share = `Only ${formatCount(count)} of ${counted(length, "file")} can be restored.`;
+  const isPartial = count < Math.min(length, PREVIEW_FILES_MAX);
+  notifyWithUndo(isPartial ? `${text}. ${share}` : text, () => undo(deletion));
 }
 
 async function countRestorable(deletion: Deletion, signal: AbortSignal): Promise<number> {

@@ -1,13 +1,15 @@
 /** The dialog that adds a replication rule, together with its target. */
 
 import { useState } from "preact/hooks";
+import type { ServerTargetReport } from "../../../../copies/replication/server/server_report.ts";
 import { listBuckets } from "../../api/buckets.ts";
-import { addTarget, type TargetList } from "../../api/replication.ts";
-import { findAdditionRisk } from "../../api/replication_risks.ts";
+import { readConsequences } from "../../api/in_force.ts";
+import { addTarget, findShortened } from "../../api/replication.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
-import { capitalize } from "../../parts/format.ts";
+import { capitalize, formatKeep } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
+import { useGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
 const EMPTY = {
@@ -40,8 +42,8 @@ const DELETIONS = {
 export interface AddRuleDialogProps {
   /** Whether the target receives the whole server instead of one bucket. */
   readonly isWhole: boolean;
-  /** The existing targets. */
-  readonly known: TargetList | undefined;
+  /** The existing targets for the whole server. */
+  readonly known: readonly ServerTargetReport[];
   /** Receives the id of the target if its new recovery key must be shown. */
   readonly onAdded: (newKeyId?: string) => void;
 }
@@ -49,32 +51,34 @@ export interface AddRuleDialogProps {
 export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
   const { value: buckets = [] } = useLoad(listBuckets, []);
   const [form, setForm] = useState(EMPTY);
-  const [accepted, setAccepted] = useState("");
+  const [isConfirmed, setConfirmed] = useState(false);
   const [encrypts, setEncrypts] = useState(false);
   const keepMs = parseInt(form.keep) * DAY_MS || undefined;
   const copiesDeletions = form.deletions === "" ? undefined : form.deletions === "true";
-  const prefix = form.prefix || undefined;
-  const bucket = isWhole ? undefined : form.bucket.trim();
-  const risk = known &&
-    findAdditionRisk(known, { ...form, prefix, keepMs, copiesDeletions }, bucket);
+  const shortened = findShortened(known, form.url, keepMs);
+  const [question, ask] = useGuard("Copy more deletions?");
   const bind = (name: keyof typeof EMPTY) => ({
     value: form[name],
     onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),
   });
   const submit = async () => {
-    if (bucket === "") throw new Error("Choose the bucket to copy.");
+    const bucket = form.bucket.trim();
+    if (!isWhole && bucket === "") throw new Error("Choose the bucket to copy.");
+    const rule = { url: form.url.trim(), prefix: form.prefix || undefined, copiesDeletions };
+    if (!isWhole) {
+      await ask((await readConsequences({ action: "addRule", bucket, ...rule })).effects);
+    }
     const target = {
-      url: form.url.trim(),
+      url: rule.url,
       accessKeyId: form.accessKeyId.trim(),
       secretKey: form.secretKey,
       region: form.region.trim() || undefined,
       bytesPerSecond: parseBandwidth(form.bandwidth),
-      ...(isWhole ? { keepMs } : { copiesDeletions }),
     };
     const excluded = form.excluded.split(/[\s,]+/).filter(Boolean);
     const { fallbacks, newKeyId } = isWhole
-      ? await addTarget({ ...target, excluded, ...(encrypts && { encrypts }) })
-      : await addTarget({ ...target, prefix }, bucket);
+      ? await addTarget({ ...target, keepMs, excluded, ...(encrypts && { encrypts }) })
+      : await addTarget({ ...target, ...rule }, bucket);
     const notes = fallbacks.map((text) => `${capitalize(text)}.`);
     notify([isWhole ? "Added the target." : "Added the rule.", ...notes].join(" "));
     onAdded(newKeyId);
@@ -83,7 +87,7 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     <Dialog
       title={isWhole ? "Copy the whole server" : "Add a replication rule"}
       action="Add"
-      isDisabled={risk !== undefined && risk.label !== accepted}
+      isDisabled={shortened !== undefined && !isConfirmed}
       onSubmit={submit}
     >
       {isWhole && (
@@ -157,13 +161,15 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
           onChange={setEncrypts}
         />
       )}
-      {risk && (
+      {shortened && (
         <Switch
-          {...risk}
-          isOn={risk.label === accepted}
-          onChange={(isOn) => setAccepted(isOn ? risk.label : "")}
+          label={`Permanently delete the states older than ${formatKeep(keepMs ?? 0)}`}
+          hint={`${shortened.url} keeps them for ${formatKeep(shortened.keepMs ?? 0)} now.`}
+          isOn={isConfirmed}
+          onChange={setConfirmed}
         />
       )}
+      {question}
     </Dialog>
   );
 }

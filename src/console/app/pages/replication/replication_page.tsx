@@ -22,7 +22,7 @@ export function ReplicationPage() {
     reload();
   };
   const dialog = (isWhole: boolean) => (
-    <AddRuleDialog isWhole={isWhole} known={value} onAdded={onAdded} />
+    <AddRuleDialog isWhole={isWhole} known={value?.serverTargets ?? []} onAdded={onAdded} />
   );
   return (
     <>

@@ -6,8 +6,8 @@ import type { TargetReport } from "../../../../copies/replication/sync/target_re
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
 import { client } from "../../api/client.ts";
 import { readRules, removeRule } from "../../api/replication.ts";
-import { findRemovalWarnings, isOverridden } from "../../api/replication_risks.ts";
-import { ConfirmButton, Dialog, DialogButton } from "../../parts/dialog.tsx";
+import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
+import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import {
   counted,
@@ -18,7 +18,6 @@ import {
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
-import { Warnings } from "../../parts/states.tsx";
 import { useShownAs } from "../../parts/use_shown.ts";
 import { Problems } from "../status/problem_card.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
@@ -179,14 +178,14 @@ function formatTime(time?: string | null): string {
 
 /** Lists the rules. A target's only rule is removed together with the target. */
 function RuleList(props: Omit<TargetCardProps, "canChange">) {
-  const { rules, isDeclared } = props.target;
+  const { rules, overriddenRules, isDeclared } = props.target;
   return (
     <ul class="rules">
       {rules.map((rule) => (
         <li key={rule.id}>
           <span>
             {describe(rule)}
-            {isOverridden(rules, rule) && " (overridden by a rule above)"}
+            {overriddenRules?.includes(rule.id) && " (overridden by a rule above)"}
           </span>
           {rules.length > 1 && !isDeclared && (
             <DialogButton
@@ -206,14 +205,14 @@ function RemoveRuleDialog(props: Omit<TargetCardProps, "canChange"> & { rule: Re
   const { target: { bucket, id, url, rules }, onChange } = props;
   const { state = rules, confirm } = useShownAs(rules, () => readRules(bucket, id));
   const rule = state.find((it) => it.id === props.rule.id) ?? props.rule;
+  const plan = { action: "removeRule", bucket, url, id: rule.id } as const;
   const submit = () => confirm().then(() => removeRule(bucket, rule)).then(onChange);
   return (
-    <Dialog title="Remove the rule?" action="Remove" isDanger onSubmit={submit}>
+    <ConsequenceDialog title="Remove the rule?" action="Remove" planned={plan} onConfirm={submit}>
       <p class="key">{describe(rule)}</p>
       <p>Objects that only this rule selects will no longer be copied to {url}.</p>
       <p>Removing the rule deletes nothing there.</p>
-      <Warnings texts={findRemovalWarnings(state, rule)} />
-    </Dialog>
+    </ConsequenceDialog>
   );
 }
 

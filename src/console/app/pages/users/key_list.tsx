@@ -9,7 +9,7 @@ import { CopyText } from "../../parts/copy_text.tsx";
 import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import { formatDate, formatMinute } from "../../parts/format.ts";
 import { Fault } from "../../parts/states.tsx";
-import { useConfirmation } from "../../parts/use_confirmation.tsx";
+import { useGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { SetPasswordDialog } from "../password_dialogs.tsx";
 
@@ -24,11 +24,8 @@ export interface KeyListProps {
 export function KeyList({ user, isScreen = false }: KeyListProps) {
   const [newKey, setNewKey] = useState<iam.NewAccessKey>();
   const { value: keys, error, reload } = useLoad(() => iam.listKeys(user), [user]);
-  const [question, confirm] = useConfirmation("Service accounts can resume", "Continue");
-  const guard = async () => {
-    const warnings = await iam.findResumed(user);
-    if (warnings.length > 0 && !await confirm(warnings)) throw new Error("Nothing was changed.");
-  };
+  const [question, ask] = useGuard("Service accounts can resume");
+  const guard = () => iam.findResumed(user).then(ask);
   const create = () => guard().then(() => iam.createKey(user)).then(setNewKey).then(reload);
   const toggle = async (key: iam.AccessKey) => {
     if (!key.isActive && !key.isServiceAccount) await guard();

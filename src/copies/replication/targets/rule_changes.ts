@@ -1,0 +1,60 @@
+/** Adds rules to a target, and finds what a change of its rules does to the copies. */
+
+import { findRule, type ReplicationRule } from "../../../store/rules/replication_targets.ts";
+
+export type AddedRule = Pick<ReplicationRule, "prefix" | "copiesDeletions">;
+
+/** Returns the rules that a request adds. The old rules supply what the request leaves out. */
+export function chooseRules(
+  old: readonly ReplicationRule[],
+  prefix: string | undefined,
+  copiesDeletions: boolean | undefined,
+): AddedRule[] {
+  const kept = old.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix);
+  const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
+  const deletes = (prefix: string): boolean =>
+    copiesDeletions ?? old.find((rule) => rule.prefix === prefix)?.copiesDeletions ?? false;
+  return prefixes.map((prefix) => ({ prefix, copiesDeletions: deletes(prefix) }));
+}
+
+/** Adds rules to those of one target. A new rule outranks all rules of the bucket. */
+export function withRules(
+  old: readonly ReplicationRule[],
+  added: readonly AddedRule[],
+  targetId: string,
+  others: readonly ReplicationRule[],
+): ReplicationRule[] {
+  let highest = Math.max(0, ...[...old, ...others].map(({ priority }) => priority));
+  const rules = new Map(old.map((rule) => [rule.prefix, rule]));
+  for (const { prefix, copiesDeletions } of added) {
+    const { id, priority } = rules.get(prefix) ??
+      { id: `${targetId}-${++highest}`, priority: highest };
+    rules.set(prefix, { id, priority, prefix, copiesDeletions, isEnabled: true });
+  }
+  return byPriority([...rules.values()]);
+}
+
+export function byPriority(rules: readonly ReplicationRule[]): ReplicationRule[] {
+  return rules.toSorted((a, b) => b.priority - a.priority);
+}
+
+/**
+ * Returns the prefixes whose copies outlive a deletion before the change, but not after it. The same
+ * rules match every key as match its longest listed prefix, so the prefixes stand for all keys.
+ */
+export function findUnprotected(
+  before: readonly ReplicationRule[],
+  after: readonly ReplicationRule[],
+): string[] {
+  const prefixes = new Set([...before, ...after].map(({ prefix }) => prefix));
+  return [...prefixes].filter((prefix) =>
+    findRule({ rules: before }, prefix)?.copiesDeletions === false &&
+    findRule({ rules: after }, prefix)?.copiesDeletions
+  );
+}
+
+/** Returns the ids of the enabled rules that apply to no key, because a higher rule covers them. */
+export function findOverridden(rules: readonly ReplicationRule[]): string[] {
+  return rules.filter((rule) => rule.isEnabled && findRule({ rules }, rule.prefix) !== rule)
+    .map(({ id }) => id);
+}
