@@ -2,7 +2,6 @@
 
 import type { ComponentType } from "preact";
 import { lazy } from "../../parts/states.tsx";
-import { CopyDialog, RenameDialog } from "./copy_dialog.tsx";
 import { DeleteDialog } from "./delete_dialog.tsx";
 import { EraseDialog } from "./erase_dialog.tsx";
 import { NewFolderDialog, SizeDialog } from "./folder_dialogs.tsx";
@@ -12,6 +11,8 @@ import { ShareDialog } from "./share_dialog.tsx";
 import { TimeDialog } from "./time_dialog.tsx";
 import { ZipDialog } from "./zip_dialog.tsx";
 
+const CopyDialog = lazy(async () => (await import("./copy_dialog.tsx")).CopyDialog);
+
 export const DIALOGS = {
   copy: (props) => <CopyDialog {...props} action="Copy" />,
   delete: DeleteDialog,
@@ -20,7 +21,7 @@ export const DIALOGS = {
   newFolder: NewFolderDialog,
   public: lazy(async () => (await import("./public_dialog.tsx")).PublicDialog),
   recover: RecoverDialog,
-  rename: RenameDialog,
+  rename: lazy(async () => (await import("./copy_dialog.tsx")).RenameDialog),
   restore: RestoreDialog,
   share: ({ selection }) => <ShareDialog bucket={selection.bucket} path={selection.prefix} />,
   size: SizeDialog,
