@@ -124,9 +124,9 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
 
     await fillInServer(`${backup}/`);
     await visit.choose("Keep earlier states for", "7d");
-    await page.waitForSelector("dialog [type=submit]:disabled");
-    await screens.toggle("Permanently delete the states older than 7 days");
-    await submit();
+    await press("Add");
+    await visit.sees("This permanently deletes the states older than 7 days.");
+    await press("Continue");
     await visit.sees("Keeps states for\n7 days");
     await visit.sees("Buckets without a target: copy");
     await press(`Remove the target ${backup} of the server`);

@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertNotMatch } from "@std/assert";
 import { allow, policy } from "../../support/clients/actions.ts";
 import { ROOT } from "../../support/clients/console_browsers.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { STALE } from "./administrator.ts";
 
 const LINK = "A symbolic link will become a copy of the file that it points to.";
@@ -18,6 +19,13 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
       `/${bucket}?versioning`,
       `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
     );
+  const addRule = (rule) => {
+    const { accessKeyId, secretAccessKey: secretKey } = ROOT;
+    const body = JSON.stringify({ url: `${url}/receiver`, accessKeyId, secretKey, ...rule });
+    return server.must("POST", "/_zs3/replication/add?bucket=sender", body, {
+      "x-zs3-command": "1",
+    });
+  };
 
   await step("a change of metadata and a restore warn before they replace a link", async () => {
     await server.must("PUT", "/links");
@@ -43,29 +51,43 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(await user.read("/links/link"), "plain");
   });
 
-  await step("a move asks before it replaces a link, and moves its target last", async () => {
+  await step("a move asks about links first, and moves their targets last", async () => {
+    const folder = `${dataDir}/moving`;
+    const links = Object.entries({ cover: "album/photo", shortcut: "file" });
     await server.must("PUT", "/moving");
     await server.must("PUT", "/moving/deep/a", "a");
-    Deno.writeTextFileSync(`${dataDir}/moving/secret`, "secret");
-    Deno.symlinkSync("secret", `${dataDir}/moving/link`);
-    await user.open("objects/moving/", "secret");
-    for (const name of ["link", "secret"]) await user.select(name);
+    await setVersioning("moving", "Enabled");
+    await server.must("PUT", "/moving/gone", "a");
+    await server.must("DELETE", "/moving/gone");
+    Deno.mkdirSync(`${folder}/album`);
+    for (const [name, key] of links) {
+      Deno.writeTextFileSync(`${folder}/${key}`, key);
+      Deno.symlinkSync(key, `${folder}/${name}`);
+    }
+    await user.open("objects/moving/", "album");
+    await press("Show deleted");
+    await sees("gone");
+    for (const name of ["album/", "file", "cover", "shortcut"]) await user.select(name);
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move");
-    await sees(LINK);
-    assertEquals((await server.send("HEAD", "/moving/deep/link")).status, 404);
-    assertEquals(await user.read("/moving/link"), "secret");
-    await press("Continue");
+    await sees("A symbolic link becomes a copy of the file that it points to");
+    await press("Cancel");
+    await sees("Nothing was moved.");
+    for (const [name, key] of links) assertEquals(await user.read(`/moving/${name}`), key);
+    await press("Move", "Continue");
     await seesDialogs(0);
-    for (const name of ["link", "secret"]) {
-      assertEquals(await user.read(`/moving/deep/${name}`), "secret");
+    for (const [name, key] of links) {
+      assertEquals(await user.read(`/moving/deep/${name}`), key);
+      assertEquals(await user.read(`/moving/deep/${key}`), key);
     }
+    assertEquals([...Deno.readDirSync(folder)].map(({ name }) => name), ["deep"]);
   });
 
   await step("Undo says that a lock stays with the noncurrent version", async () => {
     await server.must("PUT", "/onhold", "", { "x-amz-bucket-object-lock-enabled": "true" });
     await server.must("PUT", "/onhold/a", "a", { "x-amz-object-lock-legal-hold": "ON" });
+    await untilCopied(server, { bucket: "onhold" });
     await user.open("objects/onhold/", "Show deleted");
     await user.select("a");
     await press("Delete");
@@ -103,14 +125,8 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
   });
 
   await step("the deletion of a bucket says what its copies lose", async () => {
-    const addRule = (rule) => {
-      const { accessKeyId, secretAccessKey: secretKey } = ROOT;
-      const body = JSON.stringify({ url: `${url}/receiver`, accessKeyId, secretKey, ...rule });
-      return server.must("POST", "/_zs3/replication/add?bucket=sender", body, {
-        "x-zs3-command": "1",
-      });
-    };
     for (const bucket of ["sender", "receiver"]) await server.must("PUT", `/${bucket}`);
+    await untilCopied(server, { bucket: "sender" });
     await addRule({ copiesDeletions: false });
     await user.open("settings/sender", "Delete the bucket");
     await press("Delete");
@@ -126,7 +142,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
   await step("the removal of a rule says that deletions will be copied", async () => {
     await user.open("replication", "keep/");
     await press("Remove the rule: All objects, with deletions");
-    await sees("Removing the rule deletes nothing there.");
+    await sees("The removal itself deletes nothing there.");
     assertNotMatch(await user.text(), /permanently delete/);
     await press("Cancel");
     await seesDialogs(0);
@@ -146,6 +162,9 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await fill("Key prefix", "ke");
     await press("Add");
     await sees(UNPROTECTED);
+    await addRule({ prefix: "key/", copiesDeletions: false });
+    await press("Continue");
+    await sees("Deleting an object that starts with key/");
     await press("Continue");
     await sees("Keys that start with keep/, without deletions (overridden by a rule above)");
   });

@@ -2,8 +2,8 @@
 
 import type { EraseReport } from "../../../copies/replication/erase/erase.ts";
 import type { ReplicationOverview } from "../../../copies/replication/reports.ts";
-import type { ServerTargetReport } from "../../../copies/replication/server/server_report.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
+import { formatKeep } from "../parts/format.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";
 import { client } from "./client.ts";
 import { element, parseXml, textOf } from "./xml.ts";
@@ -31,13 +31,14 @@ export function listTargets(signal?: AbortSignal): Promise<TargetList> {
   return client.readAdmin("replication", signal);
 }
 
-/** Returns the target for the whole server whose past a new period would shorten. */
-export function findShortened(
-  known: readonly ServerTargetReport[],
-  url: string,
-  keepMs: number | undefined,
-): ServerTargetReport | undefined {
-  return known.find((it) => keepMs && keepMs < (it.keepMs ?? 0) && mayName(url, it.url));
+/** Returns a warning for each target of the whole server whose past a new period would shorten. */
+export async function findShortened(url: string, keepMs: number | undefined): Promise<string[]> {
+  if (keepMs === undefined) return [];
+  const { serverTargets = [] } = await listTargets();
+  return serverTargets.filter((it) => keepMs < (it.keepMs ?? 0) && mayName(url, it.url)).map((it) =>
+    `This permanently deletes the states older than ${formatKeep(keepMs)}. ` +
+    `${it.url} keeps them for ${formatKeep(it.keepMs ?? 0)} now.`
+  );
 }
 
 /** Compares loosely, because the server also accepts other spellings, such as `BUCKET.HOST`. */

@@ -5,6 +5,8 @@ import { Dialog } from "./dialog.tsx";
 import { Warnings } from "./states.tsx";
 import { useQuestion } from "./use_question.ts";
 
+type Warned = readonly string[];
+
 /** Returns the open dialog, and a function that shows it and returns whether the user agrees. */
 export function useConfirmation(title: string, action: string) {
   const [question, ask] = useQuestion<boolean>();
@@ -24,11 +26,17 @@ export function useConfirmation(title: string, action: string) {
   return [question, confirm] as const;
 }
 
-/** Returns the open dialog, and a function that shows any warnings and throws if they are declined. */
+/**
+ * Returns the open dialog, and a function that asks until the user has accepted every warning that
+ * `find` returns, because more can arise while the question is open. It throws if the user declines.
+ */
 export function useGuard(title: string) {
   const [question, confirm] = useConfirmation(title, "Continue");
-  const guard = async (warnings: readonly string[]): Promise<void> => {
-    if (warnings.length > 0 && !await confirm(warnings)) throw new Error("Nothing was changed.");
+  const guard = async (find: () => Promise<Warned>, accepted: Warned = []): Promise<void> => {
+    const warnings = await find();
+    if (warnings.every((text) => accepted.includes(text))) return;
+    if (!await confirm(warnings)) throw new Error("Nothing was changed.");
+    await guard(find, warnings);
   };
   return [question, guard] as const;
 }
@@ -39,7 +47,8 @@ export function useGuard(title: string) {
  */
 export function useVersionGuard(bucket: string) {
   const [question, ask] = useGuard("Delete noncurrent versions too?");
-  const guard = async (keys: readonly string[]) => ask(await findVersionLoss(bucket, keys) ?? []);
+  const guard = (keys: readonly string[]) =>
+    ask(async () => await findVersionLoss(bucket, keys) ?? []);
   return [question, guard] as const;
 }
 

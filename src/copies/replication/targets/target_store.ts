@@ -26,6 +26,7 @@ import {
   withServerTargets,
 } from "./server_target.ts";
 import { findRemoval, recordRemoval } from "./removed_targets.ts";
+import { type AddedRule, byPriority, withRules } from "./rule_changes.ts";
 import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
 import { requireBucket } from "../../../store/find_object.ts";
 
@@ -60,7 +61,6 @@ export interface DeclaredTarget extends TargetSpec, Partial<BucketChoice> {
   /** The bucket's name, or ALL_BUCKETS. */
   readonly bucket: string;
 }
-import { type AddedRule, byPriority, withRules } from "./rule_changes.ts";
 
 export interface LostTarget extends StoredTarget {
   readonly url: string;

@@ -11,7 +11,7 @@ import {
 import { bucketPolicySource } from "../../api/documents.ts";
 import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_force.ts";
 import { findLinkWarnings, grantHeaders, lockHeaders } from "../../api/object_details.ts";
-import { listObjects } from "../../api/objects.ts";
+import { type Entry, listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import {
   findWiderPattern,
@@ -55,6 +55,8 @@ const ACL_RESET = "The server can only copy these objects, and you may not read 
   "Moving them resets the ACLs to private, so anyone who has access only through one will lose it.";
 const LOCK_LEFT = "A retention or legal hold does not follow a moved object. The locked version " +
   "stays under the old name, and the new name gets only its bucket's default retention, if any.";
+const LINK_COPIED = "A symbolic link becomes a copy of the file that it points to, unless a move " +
+  "can keep it intact. Anyone who may read the copy's name can then read that content.";
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
@@ -96,25 +98,30 @@ export async function copySelection(
     ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
     ...plan.verb === "copied" ? [] : await findVersionLoss(sources.bucket, sources.keys) ?? [],
   ];
-  if (warnings.length > 0 && !await task.confirm(warnings)) {
-    throw new Error(`Nothing was ${plan.verb}.`);
-  }
   const batch = { hasSeveral: objects.length > 1, accepts: askingOnce(task.confirm) };
+  const hasLinks = objects.some(isLink);
+  const isDeclined = warnings.length > 0 && !await task.confirm(warnings) ||
+    hasLinks && !await batch.accepts(LINK_COPIED);
+  if (isDeclined) throw new Error(`Nothing was ${plan.verb}.`);
   const skipped: string[] = [];
   try {
     const isRename = plan.verb !== "copied" && plan.bucket === selection.bucket;
-    const merged = isRename ? await renameFolders(folders, plan, task) : [];
+    // A link can be read only while its target is in place, so links go before files and folders.
+    const waits = hasLinks && selection.entries.length > 1;
+    const merged = !isRename ? [] : waits ? folders : await renameFolders(folders, plan, task);
     const entries = selection.entries.filter(({ key, isFolder }) =>
       isFolder || !folders.some((folder) => key.startsWith(folder))
     );
     const rest = isRename ? await listSelection({ ...selection, entries }, task) : objects;
-    // A symbolic link can be copied only while its target is still in place.
-    for (const pass of [rest.filter((it) => it.isLink), rest.filter((it) => !it.isLink)]) {
-      await forEachObject(pass, plan.verb, task, async ({ key }) => {
-        const source = { bucket: selection.bucket, key };
-        if (!await copyOne(source, targetOf(key), plan, batch, task.signal)) skipped.push(key);
-      });
-    }
+    const links: Promise<boolean>[] = [];
+    const ordered = [...rest.filter(isLink), ...rest.filter((it) => !isLink(it))];
+    await forEachObject(ordered, plan.verb, task, async (object) => {
+      const from = { bucket: selection.bucket, key: object.key };
+      if (!isLink(object)) await Promise.allSettled(links);
+      const copy = copyOne(from, targetOf(from.key), plan, batch, task.signal);
+      if (isLink(object)) links.push(copy);
+      if (!await copy) skipped.push(from.key);
+    });
     // This removes the old folders, now that their last objects have moved.
     const emptied = merged.filter((folder) => !skipped.some((key) => key.startsWith(folder)));
     const [left] = await renameFolders(emptied, plan, task);
@@ -129,6 +136,10 @@ export async function copySelection(
     );
   });
   return { written: objects.length - skipped.length, skipped: skipped.length };
+}
+
+function isLink(entry: Entry): boolean {
+  return (entry.present ?? entry).isLink === true;
 }
 
 /** Prevents a later folder with one of these names from being public. */
@@ -169,7 +180,7 @@ async function copyOne(
     const source = copied ??= await openSource(from.bucket, from);
     const isLocked = Object.keys(lockHeaders(source.headers)).length > 0;
     if (isMove && isLocked) await ask(LOCK_LEFT, "It stays where it is, with its lock.");
-    for (const text of findLinkWarnings(source.headers)) await ask(text, "It stays a link.");
+    if (findLinkWarnings(source.headers).length > 0) await ask(LINK_COPIED, "It stays a link.");
     const grants = keepsAcl ? await grantHeaders(bucket, from.key) : {};
     if (!grants && mayRename) await ask(ACL_RESET, "It stays where it is, with its ACL.");
     try {

@@ -1,13 +1,12 @@
 /** The dialog that adds a replication rule, together with its target. */
 
 import { useState } from "preact/hooks";
-import type { ServerTargetReport } from "../../../../copies/replication/server/server_report.ts";
 import { listBuckets } from "../../api/buckets.ts";
 import { readConsequences } from "../../api/in_force.ts";
 import { addTarget, findShortened } from "../../api/replication.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
-import { capitalize, formatKeep } from "../../parts/format.ts";
+import { capitalize } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
@@ -42,21 +41,17 @@ const DELETIONS = {
 export interface AddRuleDialogProps {
   /** Whether the target receives the whole server instead of one bucket. */
   readonly isWhole: boolean;
-  /** The existing targets for the whole server. */
-  readonly known: readonly ServerTargetReport[];
   /** Receives the id of the target if its new recovery key must be shown. */
   readonly onAdded: (newKeyId?: string) => void;
 }
 
-export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
+export function AddRuleDialog({ isWhole, onAdded }: AddRuleDialogProps) {
   const { value: buckets = [] } = useLoad(listBuckets, []);
   const [form, setForm] = useState(EMPTY);
-  const [isConfirmed, setConfirmed] = useState(false);
   const [encrypts, setEncrypts] = useState(false);
   const keepMs = parseInt(form.keep) * DAY_MS || undefined;
   const copiesDeletions = form.deletions === "" ? undefined : form.deletions === "true";
-  const shortened = findShortened(known, form.url, keepMs);
-  const [question, ask] = useGuard("Copy more deletions?");
+  const [question, ask] = useGuard("Keep less in this copy?");
   const bind = (name: keyof typeof EMPTY) => ({
     value: form[name],
     onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),
@@ -65,9 +60,9 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     const bucket = form.bucket.trim();
     if (!isWhole && bucket === "") throw new Error("Choose the bucket to copy.");
     const rule = { url: form.url.trim(), prefix: form.prefix || undefined, copiesDeletions };
-    if (!isWhole) {
-      await ask((await readConsequences({ action: "addRule", bucket, ...rule })).effects);
-    }
+    const findEnded = async () =>
+      (await readConsequences({ action: "addRule", bucket, ...rule })).effects;
+    await ask(isWhole ? () => findShortened(rule.url, keepMs) : findEnded);
     const target = {
       url: rule.url,
       accessKeyId: form.accessKeyId.trim(),
@@ -87,7 +82,6 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     <Dialog
       title={isWhole ? "Copy the whole server" : "Add a replication rule"}
       action="Add"
-      isDisabled={shortened !== undefined && !isConfirmed}
       onSubmit={submit}
     >
       {isWhole && (
@@ -159,14 +153,6 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
           hint="The provider then reads no name and no content. This needs an empty bucket or prefix, and shows a recovery key that you must keep."
           isOn={encrypts}
           onChange={setEncrypts}
-        />
-      )}
-      {shortened && (
-        <Switch
-          label={`Permanently delete the states older than ${formatKeep(keepMs ?? 0)}`}
-          hint={`${shortened.url} keeps them for ${formatKeep(shortened.keepMs ?? 0)} now.`}
-          isOn={isConfirmed}
-          onChange={setConfirmed}
         />
       )}
       {question}

@@ -21,9 +21,7 @@ export function ReplicationPage() {
     setNewKeyId(id);
     reload();
   };
-  const dialog = (isWhole: boolean) => (
-    <AddRuleDialog isWhole={isWhole} known={value?.serverTargets ?? []} onAdded={onAdded} />
-  );
+  const dialog = (isWhole: boolean) => <AddRuleDialog isWhole={isWhole} onAdded={onAdded} />;
   return (
     <>
       {newKeyId && <SheetDialog id={newKeyId} onClose={() => setNewKeyId(undefined)} />}

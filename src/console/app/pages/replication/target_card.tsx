@@ -211,7 +211,7 @@ function RemoveRuleDialog(props: Omit<TargetCardProps, "canChange"> & { rule: Re
     <ConsequenceDialog title="Remove the rule?" action="Remove" planned={plan} onConfirm={submit}>
       <p class="key">{describe(rule)}</p>
       <p>Objects that only this rule selects will no longer be copied to {url}.</p>
-      <p>Removing the rule deletes nothing there.</p>
+      <p>The removal itself deletes nothing there.</p>
     </ConsequenceDialog>
   );
 }

@@ -25,7 +25,7 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
   const [newKey, setNewKey] = useState<iam.NewAccessKey>();
   const { value: keys, error, reload } = useLoad(() => iam.listKeys(user), [user]);
   const [question, ask] = useGuard("Service accounts can resume");
-  const guard = () => iam.findResumed(user).then(ask);
+  const guard = () => ask(() => iam.findResumed(user));
   const create = () => guard().then(() => iam.createKey(user)).then(setNewKey).then(reload);
   const toggle = async (key: iam.AccessKey) => {
     if (!key.isActive && !key.isServiceAccount) await guard();
