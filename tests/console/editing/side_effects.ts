@@ -47,6 +47,9 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await user.open("objects/links/?key=link", "Versions");
     await press("Restore");
     await sees(LINK);
+    await server.must("PUT", "/links/link?acl", "", { "x-amz-acl": "public-read" });
+    await press("Overwrite");
+    await sees("This object is shared by its ACL.");
     await press("Cancel");
     assertEquals(await user.read("/links/link"), "plain");
   });
@@ -59,7 +62,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await setVersioning("moving", "Enabled");
     await server.must("PUT", "/moving/gone", "a");
     await server.must("DELETE", "/moving/gone");
-    Deno.mkdirSync(`${folder}/album`);
+    Deno.mkdirSync(`${folder}/album`, { mode: 0o700 });
     for (const [name, key] of links) {
       Deno.writeTextFileSync(`${folder}/${key}`, key);
       Deno.symlinkSync(key, `${folder}/${name}`);
@@ -81,6 +84,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
       assertEquals(await user.read(`/moving/deep/${name}`), key);
       assertEquals(await user.read(`/moving/deep/${key}`), key);
     }
+    assertEquals(Deno.statSync(`${folder}/deep/album`).mode & 0o777, 0o700);
     assertEquals([...Deno.readDirSync(folder)].map(({ name }) => name), ["deep"]);
   });
 
@@ -120,6 +124,9 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await fill("New name", "pictures");
     await press("Rename");
     await sees("This also removes photos*, which matches other names too.");
+    await server.must("PUT", "/wide/pictures/b", "b");
+    await press("Continue");
+    await sees("The destination already exists: wide/pictures/");
     await press("Continue");
     await seesDialogs(0);
   });

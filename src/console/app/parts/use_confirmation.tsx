@@ -27,16 +27,24 @@ export function useConfirmation(title: string, action: string) {
 }
 
 /**
- * Returns the open dialog, and a function that asks until the user has accepted every warning that
- * `find` returns, because more can arise while the question is open. It throws if the user declines.
+ * Asks until the user has accepted every warning that `find` returns, because more can arise while
+ * the question is open. Returns false if the user declines.
  */
+export async function acceptsAll(
+  confirm: (warnings: Warned) => Promise<boolean>,
+  find: () => Promise<Warned>,
+  accepted: Warned = [],
+): Promise<boolean> {
+  const warnings = await find();
+  if (warnings.every((text) => accepted.includes(text))) return true;
+  return await confirm(warnings) && await acceptsAll(confirm, find, warnings);
+}
+
+/** Returns the open dialog, and a function that calls `acceptsAll` and throws if the user declines. */
 export function useGuard(title: string) {
   const [question, confirm] = useConfirmation(title, "Continue");
-  const guard = async (find: () => Promise<Warned>, accepted: Warned = []): Promise<void> => {
-    const warnings = await find();
-    if (warnings.every((text) => accepted.includes(text))) return;
-    if (!await confirm(warnings)) throw new Error("Nothing was changed.");
-    await guard(find, warnings);
+  const guard = async (find: () => Promise<Warned>): Promise<void> => {
+    if (!await acceptsAll(confirm, find)) throw new Error("Nothing was changed.");
   };
   return [question, guard] as const;
 }

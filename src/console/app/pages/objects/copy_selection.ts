@@ -21,7 +21,7 @@ import {
 import { formatCount } from "../../parts/format.ts";
 import { readFolderPermissions } from "../../parts/permissions.ts";
 import type { Task } from "../../parts/progress.tsx";
-import { askingOnce } from "../../parts/use_confirmation.tsx";
+import { acceptsAll, askingOnce } from "../../parts/use_confirmation.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
 import { pathOfGrant } from "../public_access.tsx";
 import { forEachObject, listSelection, type Selection } from "./selection.ts";
@@ -92,36 +92,38 @@ export async function copySelection(
   const vacated = listPublicFolders(policy, sources.bucket)
     .filter((prefix) => folders.some((folder) => prefix.startsWith(folder)));
   const wider = vacated.flatMap((it) => findWiderPattern(policy, sources.bucket, it) ?? []);
-  const warnings = [
+  const findWarnings = async () => [
     ...await findPublicWarnings(sources, targets, vacated),
     ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
     ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
     ...plan.verb === "copied" ? [] : await findVersionLoss(sources.bucket, sources.keys) ?? [],
   ];
   const batch = { hasSeveral: objects.length > 1, accepts: askingOnce(task.confirm) };
-  const hasLinks = objects.some(isLink);
-  const isDeclined = warnings.length > 0 && !await task.confirm(warnings) ||
-    hasLinks && !await batch.accepts(LINK_COPIED);
+  const isDeclined = !await acceptsAll(task.confirm, findWarnings) ||
+    objects.some(isLink) && !await batch.accepts(LINK_COPIED);
   if (isDeclined) throw new Error(`Nothing was ${plan.verb}.`);
   const skipped: string[] = [];
+  const failures: string[] = [];
+  const copyAll = (entries: readonly Entry[]) =>
+    forEachObject(entries, plan.verb, task, async ({ key }) => {
+      const source = { bucket: selection.bucket, key };
+      if (!await copyOne(source, targetOf(key), plan, batch, task.signal)) skipped.push(key);
+    }).catch((error) => task.signal.aborted ? Promise.reject(error) : failures.push(error.message));
   try {
     const isRename = plan.verb !== "copied" && plan.bucket === selection.bucket;
-    // A link can be read only while its target is in place, so links go before files and folders.
-    const waits = hasLinks && selection.entries.length > 1;
-    const merged = !isRename ? [] : waits ? folders : await renameFolders(folders, plan, task);
-    const entries = selection.entries.filter(({ key, isFolder }) =>
+    const outer = selection.entries.filter(({ key, isFolder }) =>
       isFolder || !folders.some((folder) => key.startsWith(folder))
     );
-    const rest = isRename ? await listSelection({ ...selection, entries }, task) : objects;
-    const links: Promise<boolean>[] = [];
-    const ordered = [...rest.filter(isLink), ...rest.filter((it) => !isLink(it))];
-    await forEachObject(ordered, plan.verb, task, async (object) => {
-      const from = { bucket: selection.bucket, key: object.key };
-      if (!isLink(object)) await Promise.allSettled(links);
-      const copy = copyOne(from, targetOf(from.key), plan, batch, task.signal);
-      if (isLink(object)) links.push(copy);
-      if (!await copy) skipped.push(from.key);
-    });
+    // A link can be read only while its target is in place, so links go before files and folders.
+    await copyAll(outer.filter(isLink));
+    const merged = isRename ? await renameFolders(folders, plan, task) : [];
+    const entries = outer.filter((it) => !isLink(it));
+    const rest = isRename
+      ? await listSelection({ ...selection, entries }, task)
+      : objects.filter((it) => !(isLink(it) && outer.includes(it)));
+    await copyAll(rest.filter(isLink));
+    await copyAll(rest.filter((it) => !isLink(it)));
+    if (failures.length > 0) throw new Error(failures.join("\n"));
     // This removes the old folders, now that their last objects have moved.
     const emptied = merged.filter((folder) => !skipped.some((key) => key.startsWith(folder)));
     const [left] = await renameFolders(emptied, plan, task);

@@ -10,7 +10,7 @@ import { Closer, DialogButton } from "../../parts/dialog.tsx";
 import { formatBytes, formatMinute, formatMoment } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { linkTo } from "../../parts/route.ts";
-import { useConfirmation } from "../../parts/use_confirmation.tsx";
+import { acceptsAll, useConfirmation } from "../../parts/use_confirmation.tsx";
 import { DeleteVersionDialog } from "./delete_version_dialog.tsx";
 import { RestoreDialog } from "./history_dialogs.tsx";
 import type { ObjectProps } from "./selection.ts";
@@ -34,8 +34,7 @@ export function VersionList(props: VersionListProps) {
       await removeDeleteMarkers(bucket, version).finally(onChange);
       return notify("Object restored");
     }
-    const warnings = await findRestoreLosses(bucket, version);
-    if (warnings.length > 0 && !await confirm(warnings)) return;
+    if (!await acceptsAll(confirm, () => findRestoreLosses(bucket, version))) return;
     await restoreVersion(bucket, version).finally(onChange);
     notify("Version restored");
   };
