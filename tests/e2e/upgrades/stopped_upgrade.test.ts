@@ -16,6 +16,7 @@ import { until } from "../../support/until.ts";
 const MANUAL = readManual("old_releases").replace(/\s+/g, " ");
 const [, REFUSAL] = /:9000 (runs a release .*? together)/.exec(MANUAL);
 const [, OLD_PEERS_REFUSAL] = /`(the nodes support .*?)`/.exec(MANUAL);
+const [, EARLIEST_REFUSAL] = /`(the nodes know .*?)`/.exec(MANUAL);
 const RELEASES = VERSIONS.slice(0, VERSIONS.indexOf(PREVIOUS_RELEASE)).reverse()
   .slice(0, IS_EXHAUSTIVE ? undefined : 1);
 const url = await openTestDatabase();
@@ -48,7 +49,8 @@ for (const release of RELEASES) {
         await cluster.start(2, main);
         const isReported = async () =>
           /different versions/.test((await cluster.status(0)).problems);
-        await until(isReported, "the problem of the different versions");
+        // A node of 0.9.0 shares no protocol with the others, which cannot ask for its report.
+        if (release !== "0.9.0") await until(isReported, "the problem of the different versions");
         await cluster.stop(1);
         await assertRejects(() => cluster.start(1), Error, REFUSAL);
         await cluster.stop(2);
@@ -79,6 +81,7 @@ for (const release of RELEASES) {
 
 function findRefusal(release: string, kind: string): string {
   if (kind === "PostgreSQL" || releasesSince("1.0.0-rc.1").includes(release)) return REFUSAL;
+  if (release === "0.2.0") return EARLIEST_REFUSAL;
   // Release 0.1.0 answers a handshake as a node with another secret does.
   return release === "0.1.0" ? "Nothing was changed" : OLD_PEERS_REFUSAL;
 }
