@@ -115,6 +115,7 @@ export const TIERS: Readonly<Record<string, Tier>> = {
   soak: {
     includes: (file) => hasTag(file, "soak", "soak-only"),
     environment: { ZS3_TEST_EXHAUSTIVE: "1", ZS3_TEST_SECONDS: "120" },
-    processTimeoutMinutes: 60,
+    // The 40 nights take half an hour of CPU time, and share the cores with three other files.
+    processTimeoutMinutes: 120,
   },
 };
