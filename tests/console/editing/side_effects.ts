@@ -88,6 +88,19 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals([...Deno.readDirSync(folder)].map(({ name }) => name), ["deep"]);
   });
 
+  await step("a move reports a link that its target has left behind", async () => {
+    for (const name of ["albums", "best"]) Deno.mkdirSync(`${dataDir}/moving/${name}`);
+    Deno.writeTextFileSync(`${dataDir}/moving/albums/photo`, "a");
+    Deno.symlinkSync("../albums/photo", `${dataDir}/moving/best/pick`);
+    await user.open("objects/moving/", "best");
+    for (const name of ["albums/", "best/"]) await user.select(name);
+    await press("Move", "deep/");
+    await sees("moving/deep/");
+    await press("Move", "Continue");
+    await sees("The symbolic link deep/best/pick has not arrived");
+    assertEquals(await user.read("/moving/deep/albums/photo"), "a");
+  });
+
   await step("Undo says that a lock stays with the noncurrent version", async () => {
     await server.must("PUT", "/onhold", "", { "x-amz-bucket-object-lock-enabled": "true" });
     await server.must("PUT", "/onhold/a", "a", { "x-amz-object-lock-legal-hold": "ON" });

@@ -104,6 +104,22 @@ export async function renameObject(
 }
 
 /**
+ * Throws unless every symbolic link of a move has arrived under its new key. A link whose target
+ * moves first is no longer listed, so the move itself does not notice that it stays behind.
+ */
+export async function requireLinks(bucket: string, keys: readonly string[]): Promise<void> {
+  for (const key of keys) {
+    await readHeaders(bucket, { key }).catch((error) => {
+      if (!hasCode(error, "404")) return;
+      throw new Error(
+        `The symbolic link ${key} has not arrived, because its target moved first. It stays in its ` +
+          "old folder on disk, and points to nothing. Other links can be affected too.",
+      );
+    });
+  }
+}
+
+/**
  * Deletes a source after it was copied, and records that as a move. Throws PreconditionFailed if
  * the source has changed since.
  */

@@ -139,6 +139,11 @@ export function folderOf(key: string): string {
   return key.slice(0, key.lastIndexOf("/") + 1);
 }
 
+/** Returns whether the present object of an entry is a symbolic link. */
+export function isLink(entry: Entry): boolean {
+  return (entry.present ?? entry).isLink === true;
+}
+
 /** Returns the date by which an entry is shown and sorted. */
 export function dateOf<Modified>(
   { fileDate, modified }: Pick<Entry, "fileDate"> & { readonly modified: Modified },

@@ -7,11 +7,12 @@ import {
   deleteSource,
   openSource,
   renameObject,
+  requireLinks,
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
 import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_force.ts";
 import { findLinkWarnings, grantHeaders, lockHeaders } from "../../api/object_details.ts";
-import { type Entry, listObjects } from "../../api/objects.ts";
+import { type Entry, isLink, listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import {
   findWiderPattern,
@@ -88,20 +89,24 @@ export async function copySelection(
     }
   }
   const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
-  const policy = plan.verb === "copied" ? "" : await readEditablePolicy(sources.bucket, folders);
-  const vacated = listPublicFolders(policy, sources.bucket)
-    .filter((prefix) => folders.some((folder) => prefix.startsWith(folder)));
-  const wider = vacated.flatMap((it) => findWiderPattern(policy, sources.bucket, it) ?? []);
-  const findWarnings = async () => [
-    ...await findPublicWarnings(sources, targets, vacated),
-    ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
-    ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
-    ...plan.verb === "copied" ? [] : await findVersionLoss(sources.bucket, sources.keys) ?? [],
-  ];
-  const batch = { hasSeveral: objects.length > 1, accepts: askingOnce(task.confirm) };
-  const isDeclined = !await acceptsAll(task.confirm, findWarnings) ||
-    objects.some(isLink) && !await batch.accepts(LINK_COPIED);
-  if (isDeclined) throw new Error(`Nothing was ${plan.verb}.`);
+  const links = objects.filter(isLink).map(({ key }) => key);
+  let vacated: readonly string[] = [];
+  const findWarnings = async () => {
+    const policy = plan.verb === "copied" ? "" : await readEditablePolicy(sources.bucket, folders);
+    vacated = listPublicFolders(policy, sources.bucket)
+      .filter((prefix) => folders.some((folder) => prefix.startsWith(folder)));
+    const wider = vacated.flatMap((it) => findWiderPattern(policy, sources.bucket, it) ?? []);
+    return [
+      ...await findPublicWarnings(sources, targets, vacated),
+      ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
+      ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
+      ...plan.verb === "copied" ? [] : await findVersionLoss(sources.bucket, sources.keys) ?? [],
+      ...links.length > 0 ? [LINK_COPIED] : [],
+    ];
+  };
+  if (!await acceptsAll(task.confirm, findWarnings)) throw new Error(`Nothing was ${plan.verb}.`);
+  const accepts = askingOnce(task.confirm, links.length > 0 ? [LINK_COPIED] : []);
+  const batch = { hasSeveral: objects.length > 1, accepts };
   const skipped: string[] = [];
   const failures: string[] = [];
   const copyAll = (entries: readonly Entry[]) =>
@@ -124,6 +129,7 @@ export async function copySelection(
     await copyAll(rest.filter(isLink));
     await copyAll(rest.filter((it) => !isLink(it)));
     if (failures.length > 0) throw new Error(failures.join("\n"));
+    await requireLinks(plan.bucket, links.filter((key) => !skipped.includes(key)).map(targetOf));
     // This removes the old folders, now that their last objects have moved.
     const emptied = merged.filter((folder) => !skipped.some((key) => key.startsWith(folder)));
     const [left] = await renameFolders(emptied, plan, task);
@@ -138,10 +144,6 @@ export async function copySelection(
     );
   });
   return { written: objects.length - skipped.length, skipped: skipped.length };
-}
-
-function isLink(entry: Entry): boolean {
-  return (entry.present ?? entry).isLink === true;
 }
 
 /** Prevents a later folder with one of these names from being public. */
