@@ -293,7 +293,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           ...(outage === undefined || node.awaitsImport ? [] : [
             {
               ...outageProblem("", left ? `this node ${describeRemoved(left)}` : outage),
-              ...(left && left.isComplete && advise("Switch it off")),
+              ...(left?.isComplete && { actions: advise("Switch it off") }),
             },
           ]),
           ...(node.isReady ? node.marks.holds.map((hold) => holdProblem(hold, port.address)) : []),
