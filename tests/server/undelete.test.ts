@@ -29,12 +29,13 @@ Deno.test("undeletes returns only the named keys, with their last content", asyn
   const settle = () => untilCopied(server);
   await settle();
 
-  await t.step("only a listing that asks for it has the file's date", async () => {
+  await t.step("only a listing that asks for it has dates and marks links", async () => {
     const list = async (query) => (await server.must("GET", `/home?list-type=2${query}`)).text;
     const element = "<FileTime>2017-07-14T02:40:00.000Z</FileTime>";
     const dated = await list("&x-zs3-file-time=true");
-    assertStringIncludes(dated, element);
-    assertEquals(dated.replace(element, ""), await list(""));
+    const mark = "<Symlink>true</Symlink>";
+    for (const part of [element, mark]) assertStringIncludes(dated, part);
+    assertEquals(dated.replace(element, "").replace(mark, ""), await list(""));
   });
 
   await t.step("other deletions and a file that was copied in by hand stay", async () => {
