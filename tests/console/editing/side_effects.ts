@@ -92,13 +92,31 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     for (const name of ["albums", "best"]) Deno.mkdirSync(`${dataDir}/moving/${name}`);
     Deno.writeTextFileSync(`${dataDir}/moving/albums/photo`, "a");
     Deno.symlinkSync("../albums/photo", `${dataDir}/moving/best/pick`);
+    const grant = { ...allow("s3:GetObject", "arn:aws:s3:::moving/albums/*"), Principal: "*" };
+    await server.must("PUT", "/moving?policy", JSON.stringify(policy(grant)));
     await user.open("objects/moving/", "best");
     for (const name of ["albums/", "best/"]) await user.select(name);
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move", "Continue");
-    await sees("The symbolic link deep/best/pick has not arrived");
+    await sees("The symbolic link deep/best/pick cannot be read");
+    assertEquals((await server.send("GET", "/moving?policy")).status, 404);
     assertEquals(await user.read("/moving/deep/albums/photo"), "a");
+  });
+
+  await step("typing a name after a conflict keeps another client's tag", async () => {
+    await user.open("objects/links/?key=secret", "Tags");
+    await press("Edit tags");
+    await fill("Name 1", "mine");
+    const tags = "<Tagging><TagSet><Tag><Key>job</Key><Value>1</Value></Tag></TagSet></Tagging>";
+    await server.must("PUT", "/links/secret?tagging", tags);
+    await press("Save");
+    await sees(STALE);
+    await press("Add another");
+    for (const name of ["job", "job-id"]) await fill("Name 3", name);
+    await press("Save");
+    await seesDialogs(0);
+    await user.has("/links/secret?tagging", "<Key>job</Key><Value>1<", "job-id", "mine");
   });
 
   await step("Undo says that a lock stays with the noncurrent version", async () => {

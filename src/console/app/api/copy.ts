@@ -104,19 +104,23 @@ export async function renameObject(
 }
 
 /**
- * Throws unless every symbolic link of a move has arrived under its new key. A link whose target
- * moves first is no longer listed, so the move itself does not notice that it stays behind.
+ * Returns a warning if a moved symbolic link cannot be read under its new key. A link whose target
+ * moves first is no longer listed, so the move itself does not notice that.
  */
-export async function requireLinks(bucket: string, keys: readonly string[]): Promise<void> {
+export async function findBrokenLink(
+  bucket: string,
+  keys: readonly string[],
+): Promise<string | undefined> {
   for (const key of keys) {
-    await readHeaders(bucket, { key }).catch((error) => {
-      if (!hasCode(error, "404")) return;
-      throw new Error(
-        `The symbolic link ${key} has not arrived, because its target moved first. It stays in its ` +
-          "old folder on disk, and points to nothing. Other links can be affected too.",
-      );
-    });
+    const isBroken = await readHeaders(bucket, { key }).then(
+      () => false,
+      (it) => hasCode(it, "404"),
+    );
+    if (!isBroken) continue;
+    return `The symbolic link ${key} cannot be read, because its target has moved too. Check the ` +
+      "links in the old and the new folder on disk.";
   }
+  return undefined;
 }
 
 /**

@@ -77,7 +77,7 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
     let isChanged = false;
     try {
       const { copySelection } = await import("./copy_selection.ts");
-      const { written, skipped } = await copySelection(
+      const { written, skipped, fault } = await copySelection(
         selection,
         plan,
         { ...task, confirm },
@@ -85,11 +85,11 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
       );
       const rest = skipped === 0 ? "" : `, ${formatCount(skipped)} skipped`;
       const result = `${counted(written, "object")} ${plan.verb}${rest}`;
-      if (written === 0 || !leavesFolder(selection, plan)) return notify(result);
-      task.report({ text: "Checking the old names…" });
-      const warning = await findLeftBehind(selection, task.signal);
-      if (warning === undefined) notify(result);
-      else warn(`${result}. ${warning}`);
+      const leaves = written > 0 && leavesFolder(selection, plan);
+      if (leaves) task.report({ text: "Checking the old names…" });
+      const notes = [fault, leaves && await findLeftBehind(selection, task.signal)].filter(Boolean);
+      if (notes.length === 0) notify(result);
+      else warn(`${result}. ${notes.join(" ")}`);
     } finally {
       if (isChanged) onChange();
     }

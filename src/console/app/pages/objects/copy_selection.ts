@@ -5,9 +5,9 @@ import {
   copyObject,
   type CopySource,
   deleteSource,
+  findBrokenLink,
   openSource,
   renameObject,
-  requireLinks,
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
 import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_force.ts";
@@ -61,16 +61,16 @@ const LINK_COPIED = "A symbolic link becomes a copy of the file that it points t
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
- * Carries out a plan, and returns the numbers of written and skipped objects. Throws before
- * anything is written if the plan is invalid or the user declines it. Otherwise `onChange` is
- * called at the end, also after a failure.
+ * Carries out a plan, and returns the numbers of written and skipped objects, and any warning about
+ * a link. Throws before anything is written if the plan is invalid or the user declines it.
+ * Otherwise `onChange` is called at the end, also after a failure.
  */
 export async function copySelection(
   selection: Selection,
   plan: CopyPlan,
   task: CopyTask,
   onChange: () => void,
-): Promise<{ readonly written: number; readonly skipped: number }> {
+): Promise<Readonly<{ written: number; skipped: number; fault: string | undefined }>> {
   const targetOf = (key: string) => plan.to + key.slice(plan.from.length);
   pathOf(plan.bucket, plan.to); // Throws for a name that a URL cannot express.
   const objects = await listSelection(selection, task);
@@ -129,7 +129,6 @@ export async function copySelection(
     await copyAll(rest.filter(isLink));
     await copyAll(rest.filter((it) => !isLink(it)));
     if (failures.length > 0) throw new Error(failures.join("\n"));
-    await requireLinks(plan.bucket, links.filter((key) => !skipped.includes(key)).map(targetOf));
     // This removes the old folders, now that their last objects have moved.
     const emptied = merged.filter((folder) => !skipped.some((key) => key.startsWith(folder)));
     const [left] = await renameFolders(emptied, plan, task);
@@ -143,7 +142,9 @@ export async function copySelection(
         `the old name. Remove them. ${messageOf(error)}`,
     );
   });
-  return { written: objects.length - skipped.length, skipped: skipped.length };
+  const moved = links.filter((key) => !skipped.includes(key)).map(targetOf);
+  const fault = await findBrokenLink(plan.bucket, moved);
+  return { written: objects.length - skipped.length, skipped: skipped.length, fault };
 }
 
 /** Prevents a later folder with one of these names from being public. */
