@@ -1,6 +1,6 @@
 /** The dialog that edits an object's metadata or its tags, as a list of names and values. */
 
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { metadataSource, tagsSource, WARNING } from "../../api/documents.ts";
 import type { Pairs } from "../../api/object_details.ts";
 import { findChanges, isSame, listPairs, type Values } from "../../forms/form.ts";
@@ -34,11 +34,11 @@ export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: Pair
   const editor = useEditor(open(bucket, objectKey), form);
   // The rows are kept as typed, because a name can be empty or repeated in the meantime.
   const [typed, setTyped] = useState<Pairs>();
-  useLayoutEffect(() => setTyped(undefined), [editor.document]); // Adds another client's pairs.
   const stored = listPairs(editor.values);
-  const rows = typed ?? (stored.length === 0 ? [["", ""]] as const : stored);
   const valuesOf = (pairs: Pairs): Values =>
     Object.fromEntries(pairs.flatMap(([name, it]) => name.trim() ? [[normalize(name), it]] : []));
+  const theirs = stored.filter(([name]) => !Object.hasOwn(valuesOf(typed ?? []), name));
+  const rows: Pairs = typed || theirs.length > 0 ? [...typed ?? [], ...theirs] : [["", ""]];
   const change = (next: Pairs) => {
     editor.change(findChanges(valuesOf(rows), valuesOf(next)));
     setTyped(next);
