@@ -104,16 +104,34 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(await user.read("/moving/deep/albums/photo"), "a");
   });
 
+  await step("a move that fails in part says that the old name stays public", async () => {
+    for (const key of ["open/a", "stuck"]) await server.must("PUT", `/moving/${key}`, "a");
+    const statements = [
+      allow("s3:GetObject", "arn:aws:s3:::moving/open/*"),
+      { ...allow("s3:DeleteObject", "arn:aws:s3:::moving/stuck"), Effect: "Deny" },
+    ].map((it) => ({ ...it, Principal: "*" }));
+    await server.must("PUT", "/moving?policy", JSON.stringify(policy(...statements)));
+    await user.open("objects/moving/", "stuck");
+    for (const name of ["open/", "stuck"]) await user.select(name);
+    await press("Move", "deep/");
+    await sees("moving/deep/");
+    await press("Move", "Continue");
+    await sees("The bucket policy still has public statements for the old name.");
+    await user.has("/moving?policy", "moving/open/*");
+  });
+
   await step("typing a name after a conflict keeps another client's tag", async () => {
     await user.open("objects/links/?key=secret", "Tags");
     await press("Edit tags");
     await fill("Name 1", "mine");
+    await press("Add another");
+    await fill("Value 2", "unnamed");
     const tags = "<Tagging><TagSet><Tag><Key>job</Key><Value>1</Value></Tag></TagSet></Tagging>";
     await server.must("PUT", "/links/secret?tagging", tags);
     await press("Save");
     await sees(STALE);
-    await press("Add another");
-    for (const name of ["job", "job-id"]) await fill("Name 3", name);
+    assertEquals([await user.valueOf("Value 2"), await user.valueOf("Name 3")], ["unnamed", "job"]);
+    for (const name of ["job", "job-id"]) await fill("Name 2", name);
     await press("Save");
     await seesDialogs(0);
     await user.has("/links/secret?tagging", "<Key>job</Key><Value>1<", "job-id", "mine");

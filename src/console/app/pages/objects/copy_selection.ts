@@ -58,6 +58,7 @@ const LOCK_LEFT = "A retention or legal hold does not follow a moved object. The
   "stays under the old name, and the new name gets only its bucket's default retention, if any.";
 const LINK_COPIED = "A symbolic link becomes a copy of the file that it points to, unless a move " +
   "can keep it intact. Anyone who may read the copy's name can then read that content.";
+const STILL_PUBLIC = "The bucket policy still has public statements for the old name. Remove them.";
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
@@ -133,15 +134,14 @@ export async function copySelection(
     const emptied = merged.filter((folder) => !skipped.some((key) => key.startsWith(folder)));
     const [left] = await renameFolders(emptied, plan, task);
     if (left !== undefined) throw new Error(`${left} stays, because some names in it are taken.`);
+    await removePublicAccess(selection.bucket, vacated).catch((error) => {
+      throw new Error(`The objects were ${plan.verb}. ${messageOf(error)}`);
+    });
+  } catch (error) {
+    throw vacated.length === 0 ? error : new Error(`${messageOf(error)}\n${STILL_PUBLIC}`);
   } finally {
     onChange();
   }
-  await removePublicAccess(selection.bucket, vacated).catch((error) => {
-    throw new Error(
-      `The objects were ${plan.verb}, but the bucket policy still has public statements for ` +
-        `the old name. Remove them. ${messageOf(error)}`,
-    );
-  });
   const moved = links.filter((key) => !skipped.includes(key)).map(targetOf);
   const fault = await findBrokenLink(plan.bucket, moved);
   return { written: objects.length - skipped.length, skipped: skipped.length, fault };
