@@ -116,7 +116,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move", "Continue");
-    await sees("The bucket policy still has public statements for the old name.");
+    await sees("The old name has public statements.");
     await user.has("/moving?policy", "moving/open/*");
   });
 

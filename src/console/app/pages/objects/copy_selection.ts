@@ -58,7 +58,7 @@ const LOCK_LEFT = "A retention or legal hold does not follow a moved object. The
   "stays under the old name, and the new name gets only its bucket's default retention, if any.";
 const LINK_COPIED = "A symbolic link becomes a copy of the file that it points to, unless a move " +
   "can keep it intact. Anyone who may read the copy's name can then read that content.";
-const STILL_PUBLIC = "The bucket policy still has public statements for the old name. Remove them.";
+const STILL_PUBLIC = "The old name has public statements. Remove them once its objects have moved.";
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**

@@ -37,7 +37,7 @@ export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: Pair
   const stored = listPairs(editor.values);
   const valuesOf = (pairs: Pairs): Values =>
     Object.fromEntries(pairs.flatMap(([name, it]) => name.trim() ? [[normalize(name), it]] : []));
-  const theirs = stored.filter(([name]) => !Object.hasOwn(valuesOf(typed ?? []), name));
+  const theirs = stored.filter(([name]) => !typed?.some(([it]) => normalize(it) === name));
   const rows: Pairs = typed || theirs.length > 0 ? [...typed ?? [], ...theirs] : [["", ""]];
   const change = (next: Pairs) => {
     editor.change(findChanges(valuesOf(rows), valuesOf(next)));
