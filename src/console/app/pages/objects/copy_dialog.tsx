@@ -8,7 +8,7 @@ import { useFolderPermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { useFolderPicker } from "../folder_picker.tsx";
-import type { CopyPlan } from "./copy_selection.ts";
+import { type CopyPlan, copySelection } from "./copy_selection.ts";
 import { findLeftBehind } from "./left_behind.ts";
 import type { Selection, SelectionDialogProps } from "./selection.ts";
 
@@ -76,7 +76,6 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
     // The listing is refreshed when the dialog closes, which is after the check below.
     let isChanged = false;
     try {
-      const { copySelection } = await import("./copy_selection.ts");
       const { written, skipped, fault } = await copySelection(
         selection,
         plan,
