@@ -115,7 +115,7 @@ export const TIERS: Readonly<Record<string, Tier>> = {
   soak: {
     includes: (file) => hasTag(file, "soak", "soak-only"),
     environment: { ZS3_TEST_EXHAUSTIVE: "1", ZS3_TEST_SECONDS: "120" },
-    // The 40 nights take half an hour of CPU time, and share the cores with three other files.
+    // The 40 nights take over 20 minutes of CPU time, and share the cores with three other files.
     processTimeoutMinutes: 120,
   },
 };

@@ -148,7 +148,10 @@ async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
   return { effects, newestMs: total.newestMs };
 }
 
-/** The files are deleted before their bucket, so its targets still receive those deletions. */
+/**
+ * Describes what the deletion of a bucket does to its copies. The files are deleted before their
+ * bucket, so its targets still receive those deletions.
+ */
 function describeCopyLosses({ settings }: BucketInfo): string[] {
   const targets = targetsOf(settings).filter(isActive);
   const loses = targets.some((it) => it.keepMs === undefined && copiesDeletions(it));

@@ -5,8 +5,6 @@ import { Dialog } from "./dialog.tsx";
 import { Warnings } from "./states.tsx";
 import { useQuestion } from "./use_question.ts";
 
-type Warned = readonly string[];
-
 /** Returns the open dialog, and a function that shows it and returns whether the user agrees. */
 export function useConfirmation(title: string, action: string) {
   const [question, ask] = useQuestion<boolean>();
@@ -31,19 +29,19 @@ export function useConfirmation(title: string, action: string) {
  * the question is open. Returns false if the user declines.
  */
 export async function acceptsAll(
-  confirm: (warnings: Warned) => Promise<boolean>,
-  find: () => Promise<Warned>,
-  accepted: Warned = [],
+  confirm: (warnings: readonly string[]) => Promise<boolean>,
+  find: () => Promise<readonly string[]>,
+  accepted: readonly string[] = [],
 ): Promise<boolean> {
   const warnings = await find();
   if (warnings.every((text) => accepted.includes(text))) return true;
   return await confirm(warnings) && await acceptsAll(confirm, find, warnings);
 }
 
-/** Returns the open dialog, and a function that calls `acceptsAll` and throws if the user declines. */
+/** Returns the open dialog, and a form of `acceptsAll` that throws if the user declines. */
 export function useGuard(title: string) {
   const [question, confirm] = useConfirmation(title, "Continue");
-  const guard = async (find: () => Promise<Warned>): Promise<void> => {
+  const guard = async (find: () => Promise<readonly string[]>): Promise<void> => {
     if (!await acceptsAll(confirm, find)) throw new Error("Nothing was changed.");
   };
   return [question, guard] as const;
@@ -61,7 +59,10 @@ export function useVersionGuard(bucket: string) {
 }
 
 /** Returns a function for concurrent tasks that shows each warning once, and one at a time. */
-export function askingOnce(confirm: (warnings: Warned) => Promise<boolean>, accepted: Warned = []) {
+export function askingOnce(
+  confirm: (warnings: readonly string[]) => Promise<boolean>,
+  accepted: readonly string[] = [],
+) {
   const answers = new Map(accepted.map((warning) => [warning, Promise.resolve(true)]));
   return (warning: string): Promise<boolean> => {
     const answer = answers.get(warning) ??

@@ -39,8 +39,9 @@ export function byPriority(rules: readonly ReplicationRule[]): ReplicationRule[]
 }
 
 /**
- * Returns the prefixes whose copies outlive a deletion before the change, but not after it. The same
- * rules match every key as match its longest listed prefix, so the prefixes stand for all keys.
+ * Returns the prefixes whose deletions are copied after a change, and were not copied before it.
+ * Checking the rules' prefixes covers all keys, because a key matches the same rules as the longest
+ * of those prefixes that it starts with.
  */
 export function findUnprotected(
   before: readonly ReplicationRule[],

@@ -60,9 +60,9 @@ export function AddRuleDialog({ isWhole, onAdded }: AddRuleDialogProps) {
     const bucket = form.bucket.trim();
     if (!isWhole && bucket === "") throw new Error("Choose the bucket to copy.");
     const rule = { url: form.url.trim(), prefix: form.prefix || undefined, copiesDeletions };
-    const findEnded = async () =>
+    const findRuleEffects = async () =>
       (await readConsequences({ action: "addRule", bucket, ...rule })).effects;
-    await ask(isWhole ? () => findShortened(rule.url, keepMs) : findEnded);
+    await ask(isWhole ? () => findShortened(rule.url, keepMs) : findRuleEffects);
     const target = {
       url: rule.url,
       accessKeyId: form.accessKeyId.trim(),
@@ -131,11 +131,7 @@ export function AddRuleDialog({ isWhole, onAdded }: AddRuleDialogProps) {
         )}
       <div class="field-pair">
         <Field label="Region" {...bind("region")} placeholder="Automatic" />
-        <Field
-          label="Limit in MB/s"
-          {...bind("bandwidth")}
-          placeholder="None, or unchanged"
-        />
+        <Field label="Limit in MB/s" {...bind("bandwidth")} placeholder="None, or unchanged" />
       </div>
       {isWhole
         ? <Choice label="Keep earlier states for" {...bind("keep")} options={KEEP_DAYS} />
