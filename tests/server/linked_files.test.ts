@@ -53,6 +53,16 @@ Deno.test("a symbolic link in a member's folder", {
   await using server = await startSource({ dataDir: `${temp.path}/data`, buckets });
   const ann = await addAnn(server);
 
+  await t.step("is listed without the name of a denied target", async () => {
+    const targetOf = async (client, name) => {
+      const query = `list-type=2&x-zs3-file-time=true&prefix=ann/${name}`;
+      return /<Symlink>(.*?)</.exec((await client.must("GET", `/home?${query}`)).text)[1];
+    };
+    assertEquals(await targetOf(ann, "small"), "");
+    assertEquals(await targetOf(ann, "alias"), "ann/own");
+    assertEquals(await targetOf(server, "small"), "bob/small");
+  });
+
   await t.step("needs permission for its target in every kind of read", async () => {
     const [, id] = /<UploadId>(.*?)</.exec((await ann.must("POST", "/home/ann/new?uploads")).text);
     const readAll = (name) => {

@@ -33,7 +33,7 @@ Deno.test("undeletes returns only the named keys, with their last content", asyn
     const list = async (query) => (await server.must("GET", `/home?list-type=2${query}`)).text;
     const element = "<FileTime>2017-07-14T02:40:00.000Z</FileTime>";
     const dated = await list("&x-zs3-file-time=true");
-    const mark = "<Symlink>true</Symlink>";
+    const mark = "<Symlink>c</Symlink>";
     for (const part of [element, mark]) assertStringIncludes(dated, part);
     assertEquals(dated.replace(element, "").replace(mark, ""), await list(""));
   });

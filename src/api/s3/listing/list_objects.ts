@@ -87,15 +87,16 @@ function entryElements(
       const { object } = entry;
       const key = text(terms.name(object.key));
       const facts = terms.objectElements(object, ownerOf(object)) + (metadata?.get(object) ?? "") +
-        (fileTimeOf ? fileElement(object, fileTimeOf) : "");
+        (fileTimeOf ? fileElement(object, terms, fileTimeOf) : "");
       objects.push(markup(`<Contents><Key>${key}</Key>${facts}</Contents>`));
     }
   }
   return [...objects, ...prefixes];
 }
 
-function fileElement(object: ObjectInfo, fileTimeOf: FileTimeOf): string {
-  if (object.meta.linkTarget !== undefined) return "<Symlink>true</Symlink>";
+function fileElement(object: ObjectInfo, terms: ListTerms, fileTimeOf: FileTimeOf): string {
+  const { linkTarget } = object.meta;
+  if (linkTarget !== undefined) return `<Symlink>${text(terms.name(linkTarget))}</Symlink>`;
   const mtimeMs = fileTimeOf(object);
   return mtimeMs === undefined ? "" : `<FileTime>${formatXmlDate(mtimeMs)}</FileTime>`;
 }

@@ -14,6 +14,7 @@ const EMPTY_MD5 = "d41d8cd98f00b204e9800998ecf8427e";
 
 /**
  * Lists each link whose target the caller may not read as an empty object, which can be deleted.
+ * Such a link does not name its target either.
  */
 export async function concealLinks<Entry extends ListEntry | VersionEntry>(
   call: AuthorizationContext,
@@ -29,7 +30,8 @@ export async function concealLinks<Entry extends ListEntry | VersionEntry>(
     const request = { ...call.request, effort: { left: LIMITS.policyStepsMax } };
     const reading = authorizeLink({ ...call, request, turn }, entry.object).then(() => true);
     if (await reading.catch(ignoreCodes("AccessDenied"))) continue;
-    const object = { ...withMeta(entry.object, entry.object.meta), size: 0, etag: EMPTY_MD5 };
+    const meta = { ...entry.object.meta, linkTarget: "" };
+    const object = { ...withMeta(entry.object, meta), size: 0, etag: EMPTY_MD5 };
     shown[index] = { ...entry, object };
   }
   return shown;

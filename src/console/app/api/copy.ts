@@ -104,26 +104,6 @@ export async function renameObject(
 }
 
 /**
- * Returns a warning if a moved symbolic link cannot be read under its new key. A link whose target
- * moves first is no longer listed, so the move itself does not notice that.
- */
-export async function findBrokenLink(
-  bucket: string,
-  keys: readonly string[],
-): Promise<string | undefined> {
-  for (const key of keys) {
-    const isBroken = await readHeaders(bucket, { key }).then(
-      () => false,
-      (it) => hasCode(it, "404"),
-    );
-    if (!isBroken) continue;
-    return `The symbolic link ${key} cannot be read, because its target has moved too. Check the ` +
-      "links in the old and the new folder on disk.";
-  }
-  return undefined;
-}
-
-/**
  * Deletes a source after it was copied, and records that as a move. Throws PreconditionFailed if
  * the source has changed since.
  */
@@ -176,8 +156,11 @@ export async function findRestoreLosses(
 }
 
 function isNullCurrent(bucket: string, key: string): Promise<boolean> {
-  return readHeaders(bucket, { key })
-    .then((headers) => (headers.get("x-amz-version-id") ?? "null") === "null", () => false);
+  return readHeaders(bucket, { key }).then(
+    (headers) => (headers.get("x-amz-version-id") ?? "null") === "null",
+    // A deleted object gets 403 instead of 404 if the user may not list the whole bucket.
+    (error) => hasCode(error, "403", "404") ? false : Promise.reject(error),
+  );
 }
 
 function sourceHeaders({ bucket, key, versionId, headers }: CopySource): RequestHeaders {

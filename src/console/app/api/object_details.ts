@@ -34,6 +34,9 @@ const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
 const LOCK_MODE = "x-amz-object-lock-mode";
 const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
 
+export const LINK_COPIED = "A symbolic link will become a copy of the file that it points to. " +
+  "Anyone who may read the copy's name can then read that content.";
+
 /** The properties that a copy never inherits from its source, so the request must repeat them. */
 export const NOT_INHERITED = [
   "x-amz-storage-class",
@@ -107,9 +110,7 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
 
 /** Returns a warning if this version is a symbolic link, which a copy turns into a file. */
 export function findLinkWarnings(headers: Headers): readonly string[] {
-  const warning = "A symbolic link will become a copy of the file that it points to. Anyone who " +
-    "may read the copy's name can then read that content.";
-  return headers.has("x-zs3-symlink") ? [warning] : [];
+  return headers.has("x-zs3-symlink") ? [LINK_COPIED] : [];
 }
 
 /** Returns the headers of a retention that has not ended, and of a legal hold that is on. */

@@ -3,7 +3,7 @@
 import { readVersioning } from "./bucket_settings.ts";
 import { client, pathOf, type RequestHeaders, type RequestOptions } from "./client.ts";
 import { hasCode } from "./server_error.ts";
-import { childrenOf, element, leaf, textOf } from "./xml.ts";
+import { childOf, childrenOf, element, leaf, textOf } from "./xml.ts";
 
 /** An entry in a listing: a folder or an object. */
 export interface Entry extends VersionId {
@@ -14,8 +14,11 @@ export interface Entry extends VersionId {
   readonly modified: Date | undefined;
   /** The earlier date that the object's file has kept through an upload, a copy or a restore. */
   readonly fileDate?: Date | undefined;
-  /** Whether the object is a symbolic link. Only a listing with `needsFileDates` says so. */
-  readonly isLink?: boolean;
+  /**
+   * The key that a symbolic link points to, or "" if the user may not know it. Only a listing with
+   * `needsFileDates` has it.
+   */
+  readonly linkTarget?: string | undefined;
   /** The ETag, which a state in a copy lacks. */
   readonly etag?: string;
   /** The object as S3 lists it, if this entry comes from a history. */
@@ -139,9 +142,13 @@ export function folderOf(key: string): string {
   return key.slice(0, key.lastIndexOf("/") + 1);
 }
 
-/** Returns whether the present object of an entry is a symbolic link. */
+/** Returns the `linkTarget` of an entry's present object. */
+export function findLinkTarget(entry: Entry): string | undefined {
+  return (entry.present ?? entry).linkTarget;
+}
+
 export function isLink(entry: Entry): boolean {
-  return (entry.present ?? entry).isLink === true;
+  return findLinkTarget(entry) !== undefined;
 }
 
 /** Returns the date by which an entry is shown and sorted. */
@@ -162,7 +169,7 @@ function versionOf(element: Element): Version {
     etag: textOf(element, "ETag").replaceAll('"', ""),
     modified: new Date(textOf(element, "LastModified")),
     fileDate: fileTime === "" ? undefined : new Date(fileTime),
-    isLink: textOf(element, "Symlink") === "true",
+    linkTarget: childOf(element, "Symlink") && decodeURIComponent(textOf(element, "Symlink")),
     isDeleted: element.localName === "DeleteMarker",
   };
 }

@@ -8,7 +8,8 @@ import { useFolderPermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { useFolderPicker } from "../folder_picker.tsx";
-import { type CopyPlan, copySelection } from "./copy_selection.ts";
+import { copySelection } from "./copy_selection.ts";
+import { type CopyPlan, targetOf } from "./copy_survey.ts";
 import { findLeftBehind } from "./left_behind.ts";
 import type { Selection, SelectionDialogProps } from "./selection.ts";
 
@@ -76,7 +77,7 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
     // The listing is refreshed when the dialog closes, which is after the check below.
     let isChanged = false;
     try {
-      const { written, skipped, fault } = await copySelection(
+      const { written, skipped } = await copySelection(
         selection,
         plan,
         { ...task, confirm },
@@ -86,9 +87,9 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
       const result = `${counted(written, "object")} ${plan.verb}${rest}`;
       const leaves = written > 0 && leavesFolder(selection, plan);
       if (leaves) task.report({ text: "Checking the old names…" });
-      const notes = [fault, leaves && await findLeftBehind(selection, task.signal)].filter(Boolean);
-      if (notes.length === 0) notify(result);
-      else warn(`${result}. ${notes.join(" ")}`);
+      const warning = leaves && await findLeftBehind(selection, task.signal);
+      if (warning) warn(`${result}. ${warning}`);
+      else notify(result);
     } finally {
       if (isChanged) onChange();
     }
@@ -101,5 +102,5 @@ function leavesFolder({ bucket, entries }: Selection, plan: CopyPlan): boolean {
   if (plan.verb === "copied") return false;
   // A search result can be in a subfolder of `from`.
   return plan.bucket !== bucket ||
-    entries.some(({ key }) => !(plan.to + key.slice(plan.from.length)).startsWith(folderOf(key)));
+    entries.some(({ key }) => !targetOf(plan, key).startsWith(folderOf(key)));
 }

@@ -41,6 +41,11 @@ export interface ObjectProps {
 /** Browsers allow six connections per server. */
 const CONCURRENT_OBJECTS = 5;
 
+/** Returns the keys of the selected folders. */
+export function foldersOf({ entries }: Selection): readonly string[] {
+  return entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
+}
+
 /** Yields the objects in a folder and its subfolders, one list page at a time. */
 export async function* objectPages({ bucket, prefix, at }: Folder, needsFileDates = false) {
   if (at !== undefined) return yield* objectPagesAt({ bucket, path: prefix, depth: "all" }, at);
