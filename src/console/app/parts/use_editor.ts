@@ -28,7 +28,7 @@ export interface Editor<Document> extends Pick<Shown<Document>, "error" | "outda
   /** Returns the properties that bind a `Field` or a `Choice` to a field of the form. */
   readonly bind: (name: string) => { value: string; onChange: (value: string) => void };
   /** Returns the document that `save` would write. Throws if the input is invalid. */
-  readonly preview: () => Document;
+  readonly preview: (changes?: Values) => Document;
   /** Saves the input, and further changes. Throws if the document has changed since it was read. */
   readonly save: (changes?: Values, approval?: string) => Promise<void>;
 }
@@ -79,7 +79,7 @@ export function useEditor<Document>(
     values,
     change,
     bind: (name) => ({ value: values[name] ?? "", onChange: (value) => change({ [name]: value }) }),
-    preview: () => edit(document as Document),
+    preview: (changes) => edit(document as Document, changes),
     async save(changes, approval) {
       const current = await shown.confirm();
       const edited = edit(current, changes);

@@ -5,6 +5,7 @@ import { metadataSource, tagsSource, WARNING } from "../../api/documents.ts";
 import type { Pairs } from "../../api/object_details.ts";
 import { findChanges, isSame, listPairs, type Values } from "../../forms/form.ts";
 import { METADATA_FORM, TAGS_FORM } from "../../forms/object_forms.ts";
+import { findRepeatedName, mergeRows, valuesOfRows } from "../../forms/pair_rows.ts";
 import { Button, LinkButton } from "../../parts/button.tsx";
 import { EditorDialog } from "../../parts/editor_dialog.tsx";
 import { PairList } from "../../parts/figure.tsx";
@@ -19,7 +20,6 @@ export interface PairsDialogProps {
   readonly onClose: () => void;
 }
 
-/** `normalize` returns a typed name as the server stores it. */
 const KINDS = {
   Metadata: {
     open: metadataSource,
@@ -32,25 +32,34 @@ const KINDS = {
 export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: PairsDialogProps) {
   const { open, form, normalize } = KINDS[title];
   const editor = useEditor(open(bucket, objectKey), form);
-  // The rows are kept as typed, because a name can be empty or repeated in the meantime.
-  const [typed, setTyped] = useState<Pairs>();
-  const stored = listPairs(editor.values);
-  const valuesOf = (pairs: Pairs): Values =>
-    Object.fromEntries(pairs.flatMap(([name, it]) => name.trim() ? [[normalize(name), it]] : []));
-  const theirs = stored.filter(([name]) => !typed?.some(([it]) => normalize(it) === name));
-  const rows: Pairs = typed || theirs.length > 0 ? [...typed ?? [], ...theirs] : [["", ""]];
+  const stored = editor.document === undefined ? {} : form.read(editor.document);
+  // `base` has the server's values at the time of typing, which a conflict can replace.
+  const [typed, setTyped] = useState<{ rows: Pairs; base: Values }>();
+  const initial = listPairs(editor.values);
+  const rows: Pairs = typed
+    ? mergeRows(typed.rows, typed.base, stored, normalize)
+    : initial.length > 0
+    ? initial
+    : [["", ""]];
+  const inputOf = (next: Pairs) => findChanges(editor.values, valuesOfRows(next, normalize));
   const change = (next: Pairs) => {
-    editor.change(findChanges(valuesOf(rows), valuesOf(next)));
-    setTyped(next);
+    editor.change(inputOf(next));
+    setTyped({ rows: next, base: stored });
   };
   const describe = (document: Values) => <PairList pairs={listPairs(form.read(document))} />;
   const warning = title === "Metadata" && editor.document?.[WARNING];
   const [question, guard] = useVersionGuard(bucket);
   const save = async () => {
-    if (title === "Metadata" && !isSame(editor.preview(), editor.document)) {
+    const repeated = findRepeatedName(rows, normalize);
+    if (repeated !== undefined) {
+      throw new Error(`Two rows have the name ${repeated}. Rename or remove one of them.`);
+    }
+    change(rows);
+    const changes = inputOf(rows);
+    if (title === "Metadata" && !isSame(editor.preview(changes), editor.document)) {
       await guard([objectKey]);
     }
-    await editor.save();
+    await editor.save(changes);
   };
   return (
     <EditorDialog {...{ title, describe, onSaved, onClose }} editor={{ ...editor, save }}>
