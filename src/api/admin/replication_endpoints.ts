@@ -58,7 +58,7 @@ export async function report(request: AdminRequest): Promise<unknown> {
   }
   // The console hides its buttons unless the caller may add and remove targets.
   const canChange = unlessThrown(S3Error, () => requireAdmin(request)) !== undefined;
-  return { ...overview, canChange, removedPast };
+  return { ...overview, canChange, removedPast, namedId: id && idOfName(id) };
 }
 
 export async function add(request: AdminRequest): Promise<unknown> {

@@ -10,6 +10,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { count, DAY_MS, formatBytes } from "../../base/quantities.ts";
 import {
   chooseRules,
+  describeUnprotected,
   findUnprotected,
   withRules,
 } from "../../copies/replication/targets/rule_changes.ts";
@@ -154,7 +155,7 @@ async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
  */
 function describeCopyLosses({ settings }: BucketInfo): string[] {
   const targets = targetsOf(settings).filter(isActive);
-  const loses = targets.some((it) => it.keepMs === undefined && copiesDeletions(it));
+  const loses = targets.some((it) => !it.keepMs && copiesDeletions(it));
   const expires = targets.some((it) => it.keepMs !== undefined && it.expiresRemovals);
   return [
     targets.length > 0 && "The bucket's replication ends.",
@@ -207,11 +208,7 @@ async function previewRuleChange(asking: Asking, { name, settings }: BucketInfo,
   const changed = id === undefined
     ? withRules(rules, added, "", [])
     : rules.filter((it) => it.id !== id);
-  const effects = findUnprotected(rules, changed).map((prefix) =>
-    `Deleting an object${prefix && ` that starts with ${prefix}`} will then permanently delete ` +
-    "its copy, which is kept now."
-  );
-  return { effects };
+  return { effects: findUnprotected(rules, changed).map(describeUnprotected) };
 }
 
 /** Applies the rules with the code of the lifecycle job, at the time of its next daily run. */

@@ -8,6 +8,11 @@ import { shell } from "../../base/shell.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
 import { StartError } from "../../base/start_error.ts";
+import {
+  describeUnprotected,
+  findUnprotected,
+  withRules,
+} from "../../copies/replication/targets/rule_changes.ts";
 import { idOfName } from "../../copies/replication/targets/target_store.ts";
 import {
   type Capabilities,
@@ -43,8 +48,6 @@ import { runWaitCommand } from "./wait_command.ts";
 const TEMPORARY =
   "the credentials are temporary: run this command with new ones before they expire";
 const ENCRYPTED = "the copy is encrypted: zs3 replication sheet prints its recovery key";
-const UNNAMED_OBJECTS =
-  "replace objects that the server cannot name, because it is older than this command";
 const KEEP_ELSEWHERE = [
   "a restore needs the following, so keep it somewhere other than this server:",
   "  1. the target's URL, access key and secret key",
@@ -125,6 +128,7 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const { target, ...rule } = remote;
   const { excluded, included, takesOver, encrypts } = config.wholeServer ?? {};
   const shortening = await confirmShortening(transfer, remote);
+  const overridden = await confirmOverriding(transfer, remote);
   const path = findLocalPath(target);
   using _request = path === undefined ? undefined : openMirrorRequest(path);
   const access = path === undefined ? { ...target, takesOver } : { url: path };
@@ -142,7 +146,7 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const isDown = !path && config.wholeServer !== undefined && added.target.state === "down";
   const lines = path === undefined ? remoteLines(added, remote) : mirrorLines(added, path, config);
   if (isDown) lines.push(...problemLines(added.target, style));
-  if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening }));
+  if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening, overridden }));
   else for (const line of lines) if (line) print(line);
   const { sheet = [], hasNewKey } = added;
   if (config.check.isJson) return isDown ? 1 : 0;
@@ -161,18 +165,8 @@ async function confirmTakeOver(
 ): Promise<string[]> {
   const query = { bucket: undefined, all: "true" };
   const body = { ...fields, isPreview: true };
-  const preview = call<{ takeOver: string[] }>(
-    config,
-    "POST",
-    "/add",
-    query,
-    body,
-    SLOW_TIMEOUT_MS,
-  );
-  const { takeOver } = await preview.catch((error) => {
-    if (error.cause !== 400 || !error.message.includes("isPreview")) throw error;
-    return { takeOver: [UNNAMED_OBJECTS] };
-  });
+  type Preview = { takeOver: string[] };
+  const { takeOver } = await call<Preview>(config, "POST", "/add", query, body, SLOW_TIMEOUT_MS);
   const asks = mayAsk(config);
   if (takeOver.length > 0) takeOver.push(...further);
   if (takeOver.length === 0 || (config.check.isJson && !asks)) return takeOver;
@@ -202,6 +196,28 @@ async function confirmShortening(
   const holds = overview.problemDetails.filter(({ kind }) => AWAITS_ACCEPTANCE.includes(kind));
   for (const line of problemLines(reportProblems(holds), style)) print(line);
   if (!asks || confirm("Delete that?")) return preview;
+  throw new StartError("nothing was changed");
+}
+
+/**
+ * Shows the other prefixes whose deletions a new rule starts to copy, because it outranks their own
+ * rules. Asks on a terminal, and returns those prefixes if there are any.
+ */
+async function confirmOverriding(
+  { config, print }: Transfer,
+  { target, prefix, copiesDeletions }: RemoteConfig,
+): Promise<string[] | undefined> {
+  if (prefix === undefined || !copiesDeletions || config.wholeServer) return undefined;
+  const { targets } = await readOverview(config);
+  const rules = targets.find(({ id }) => id === idOfName(target.url))?.rules ?? [];
+  const changed = withRules(rules, [{ prefix, copiesDeletions }], "", []);
+  const overridden = findUnprotected(rules, changed).filter((it) => it !== prefix);
+  if (overridden.length === 0) return undefined;
+  const asks = mayAsk(config);
+  if (config.check.isJson && !asks) return overridden;
+  print("this rule overrides narrower ones:");
+  for (const it of overridden) print(`  ${oneLine(describeUnprotected(it))}`);
+  if (!asks || confirm("Override them?")) return overridden;
   throw new StartError("nothing was changed");
 }
 

@@ -11,6 +11,8 @@ import { element, parseXml, textOf } from "./xml.ts";
 export interface TargetList extends ReplicationOverview {
   /** Whether the user may add and remove targets. */
   readonly canChange: boolean;
+  /** The id of a target at the URL that the request names, in any of that URL's spellings. */
+  readonly namedId?: string;
 }
 
 export interface NewTarget {
@@ -31,20 +33,15 @@ export function listTargets(signal?: AbortSignal): Promise<TargetList> {
   return client.readAdmin("replication", signal);
 }
 
-/** Returns a warning for each target of the whole server whose past a new period would shorten. */
+/** Returns a warning if a new period shortens the past of the whole server's target at a URL. */
 export async function findShortened(url: string, keepMs: number | undefined): Promise<string[]> {
   if (keepMs === undefined) return [];
-  const { serverTargets = [] } = await listTargets();
-  return serverTargets.filter((it) => keepMs < (it.keepMs ?? 0) && mayName(url, it.url)).map((it) =>
+  const { serverTargets, namedId } = await client
+    .readAdmin<TargetList>("replication", undefined, { id: url });
+  return serverTargets.filter((it) => it.id === namedId && keepMs < (it.keepMs ?? 0)).map((it) =>
     `This permanently deletes the states older than ${formatKeep(keepMs)}. ` +
     `${it.url} keeps them for ${formatKeep(it.keepMs ?? 0)} now.`
   );
-}
-
-/** Compares loosely, because the server also accepts other spellings, such as `BUCKET.HOST`. */
-function mayName(typed: string, url: string): boolean {
-  const text = (URL.parse(typed)?.href ?? typed).toLowerCase();
-  return (url.toLowerCase().match(/\w+/g) ?? []).every((word) => text.includes(word));
 }
 
 export interface AddedTarget {

@@ -54,6 +54,11 @@ export function findUnprotected(
   );
 }
 
+export function describeUnprotected(prefix: string): string {
+  return `Deleting an object${prefix && ` that starts with ${prefix}`} will then permanently ` +
+    "delete its copy, which is kept now.";
+}
+
 /** Returns the ids of the enabled rules that apply to no key, because a higher rule covers them. */
 export function findOverridden(rules: readonly ReplicationRule[]): string[] {
   return rules.filter((rule) => rule.isEnabled && findRule({ rules }, rule.prefix) !== rule)
