@@ -10,6 +10,8 @@ const LINK = "A symbolic link will become a copy of the file that it points to."
 const UNPROTECTED =
   "Deleting an object that starts with keep/ will then permanently delete its copy";
 
+const namesIn = (folder) => [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
+
 /** The server must have a mirror, which the last step removes. */
 export async function testSideEffects(step, user, { url, dataDir }): Promise<void> {
   const { server, press, fill, sees, seesDialogs } = user;
@@ -74,7 +76,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move");
-    await sees("A symbolic link becomes a copy of the file that it points to");
+    await sees(LINK);
     await press("Cancel");
     await sees("Nothing was moved.");
     for (const [name, key] of links) assertEquals(await user.read(`/moving/${name}`), key);
@@ -85,23 +87,77 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
       assertEquals(await user.read(`/moving/deep/${key}`), key);
     }
     assertEquals(Deno.statSync(`${folder}/deep/album`).mode & 0o777, 0o700);
-    assertEquals([...Deno.readDirSync(folder)].map(({ name }) => name), ["deep"]);
+    assertEquals(namesIn(folder), ["deep"]);
   });
 
-  await step("a move reports a link that its target has left behind", async () => {
-    for (const name of ["albums", "best"]) Deno.mkdirSync(`${dataDir}/moving/${name}`);
-    Deno.writeTextFileSync(`${dataDir}/moving/albums/photo`, "a");
-    Deno.symlinkSync("../albums/photo", `${dataDir}/moving/best/pick`);
+  await step("a link follows a target that moves with another folder", async () => {
+    const folder = `${dataDir}/moving`;
+    for (const name of ["albums", "best", "pinned"]) Deno.mkdirSync(`${folder}/${name}`);
+    Deno.writeTextFileSync(`${folder}/albums/photo`, "a");
+    Deno.symlinkSync("../albums/photo", `${folder}/best/pick`);
+    Deno.symlinkSync(`${folder}/albums/photo`, `${folder}/pinned/pick`);
     const grant = { ...allow("s3:GetObject", "arn:aws:s3:::moving/albums/*"), Principal: "*" };
     await server.must("PUT", "/moving?policy", JSON.stringify(policy(grant)));
-    await user.open("objects/moving/", "best");
-    for (const name of ["albums/", "best/"]) await user.select(name);
+    await user.open("objects/moving/", "pinned");
+    for (const name of ["albums/", "best/", "pinned/"]) await user.select(name);
     await press("Move", "deep/");
     await sees("moving/deep/");
-    await press("Move", "Continue");
-    await sees("The symbolic link deep/best/pick cannot be read");
+    await press("Move");
+    await sees(LINK);
+    await press("Continue");
+    await sees("3 objects moved");
     assertEquals((await server.send("GET", "/moving?policy")).status, 404);
-    assertEquals(await user.read("/moving/deep/albums/photo"), "a");
+    for (const key of ["albums/photo", "best/pick", "pinned/pick"]) {
+      assertEquals(await user.read(`/moving/deep/${key}`), "a");
+    }
+    assertEquals(namesIn(folder), ["deep"]);
+  });
+
+  const rename = async (entry, name) => {
+    await user.open("objects/renaming/", entry.replace("/", ""));
+    await user.select(entry);
+    await press("Rename");
+    await fill("New name", name);
+    await press("Rename");
+  };
+
+  await step("a rename that keeps every link intact asks nothing", async () => {
+    await server.must("PUT", "/renaming");
+    await server.must("PUT", "/renaming/trip/photo", "ours");
+    await user.read("/renaming/trip/photo");
+    Deno.symlinkSync("photo", `${dataDir}/renaming/trip/cover`);
+    await rename("trip/", "tour");
+    await sees("2 objects renamed");
+    assertEquals(Deno.readLinkSync(`${dataDir}/renaming/tour/cover`), "photo");
+  });
+
+  await step("a merge does not lead a link to the destination's file", async () => {
+    await server.must("PUT", "/renaming/other/photo", "theirs");
+    await rename("tour/", "other");
+    await sees(LINK);
+    await press("Continue", "Keep both");
+    await sees("2 objects renamed");
+    const names = ["cover", "photo", "photo%20(2)"];
+    const contents = await Promise.all(names.map((it) => user.read(`/renaming/other/${it}`)));
+    assertEquals(contents, ["ours", "theirs", "ours"]);
+  });
+
+  await step("a folder that moves file by file takes its empty subfolders along", async () => {
+    const folder = `${dataDir}/renaming`;
+    Deno.mkdirSync(`${folder}/mixed/empty`, { recursive: true });
+    Deno.writeTextFileSync(`${folder}/mixed/photo`, "a");
+    // The server refuses to rename this folder, because the link names it.
+    Deno.symlinkSync("../mixed/photo", `${folder}/mixed/cover`);
+    await rename("mixed/", "sorted");
+    await sees(LINK);
+    await press("Cancel");
+    await sees("It stays a link.");
+    assertEquals(await user.read("/renaming/mixed/cover"), "a");
+    await press("Rename", "Continue");
+    await sees("2 objects renamed");
+    assertEquals(await user.read("/renaming/sorted/cover"), "a");
+    assertEquals(namesIn(folder), ["other", "sorted"]);
+    assertEquals(namesIn(`${folder}/sorted`), ["cover", "empty", "photo"]);
   });
 
   await step("a move that fails in part says that the old name stays public", async () => {
@@ -135,6 +191,35 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Save");
     await seesDialogs(0);
     await user.has("/links/secret?tagging", "<Key>job</Key><Value>1<", "job-id", "mine");
+  });
+
+  await step("a tag that two clients add needs a decision, and loses neither value", async () => {
+    const setTags = (pairs) => {
+      const tags = Object.entries(pairs)
+        .map(([name, value]) => `<Tag><Key>${name}</Key><Value>${value}</Value></Tag>`);
+      const document = `<Tagging><TagSet>${tags.join("")}</TagSet></Tagging>`;
+      return server.must("PUT", "/links/secret?tagging", document);
+    };
+    await setTags({ job: "1" });
+    await user.open("objects/links/?key=secret", "Tags");
+    await press("Edit tags", "Add another");
+    await fill("Name 2", "owner");
+    await fill("Value 2", "ann");
+    await setTags({ job: "2", owner: "bob" });
+    await press("Save");
+    await sees(STALE);
+    assertEquals([await user.valueOf("Value 1"), await user.valueOf("Value 3")], ["2", "bob"]);
+    await press("Save");
+    await sees("Two rows have the name owner.");
+    await fill("Name 1", "task");
+    await fill("Name 2", "author");
+    await press("Save");
+    await seesDialogs(0);
+    const pairs = (await user.read("/links/secret?tagging")).matchAll(/<Key>(\w+).*?<Value>(\w+)/g);
+    assertEquals(
+      Object.fromEntries(pairs.map(([, name, value]) => [name, value])),
+      { task: "2", author: "ann", owner: "bob" },
+    );
   });
 
   await step("Undo says that a lock stays with the noncurrent version", async () => {
@@ -223,6 +308,28 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await sees("Deleting an object that starts with key/");
     await press("Continue");
     await sees("Keys that start with keep/, without deletions (overridden by a rule above)");
+  });
+
+  await step("a deletion asks again if the copy that it promised cannot be checked", async () => {
+    await user.open("objects/wide/pictures/", "Show deleted");
+    await user.select("b");
+    await press("Delete");
+    await sees("files can be restored for 30 days");
+    await user.page.evaluate(() => {
+      const send = fetch;
+      globalThis.fetch = (url, init) =>
+        String(url.url ?? url).includes("restore/reach")
+          ? Promise.reject(new TypeError("offline"))
+          : send(url, init);
+    });
+    await press("Delete");
+    await sees("The server has not confirmed that a copy still keeps these files.");
+    await press("Cancel");
+    await sees("Nothing was changed.");
+    assertEquals(await user.read("/wide/pictures/b"), "b");
+    await press("Delete", "Continue");
+    await seesDialogs(0);
+    assertEquals((await server.send("HEAD", "/wide/pictures/b")).status, 404);
   });
 
   await step("a deletion stops if the copy that it promised is gone", async () => {

@@ -2,13 +2,13 @@
 
 import { findPast, type Reach } from "../../api/history.ts";
 import { type Consequences, readConsequences } from "../../api/in_force.ts";
-import { deleteFolders, deleteObjects, ifUnchanged, inBatches } from "../../api/objects.ts";
+import { deleteFolders, deleteObjects, ifUnchanged, inBatches, isLink } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
 import { counted, formatCount, formatKeep } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { Lines } from "../../parts/states.tsx";
-import { useVersionGuard } from "../../parts/use_confirmation.tsx";
+import { useGuard, useVersionGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { CHANGED, useShown } from "../../parts/use_shown.ts";
 import { placeOf } from "./restore_selection.ts";
@@ -17,7 +17,11 @@ import { reportDeletion } from "./undo_deletion.ts";
 
 const NAMES_MAX = 10;
 const UNCERTAIN = "Deleted files can be restored only with versioning, or from a copy.";
-/** A slow copy must not delay a deletion, which then has no Undo. */
+const UNCONFIRMED =
+  "The server has not confirmed that a copy still keeps these files. There will " +
+  "be no Undo, and they may not be restorable.";
+const LINKS = "Only the administrator can restore a symbolic link from a copy.";
+/** The longest time for which a slow copy delays a deletion, which then has no Undo. */
 const REACH_MS_MAX = 5_000;
 /** For more entries, the server is asked about their folder, which keeps the request small. */
 const KEYS_ASKED_MAX = 50;
@@ -29,6 +33,7 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const names = entries.map(({ key }) => key);
   const keys = entries.length > KEYS_ASKED_MAX ? [path] : names;
   const [question, guard] = useVersionGuard(bucket);
+  const [copyQuestion, ask] = useGuard("Delete without Undo?");
   const { value: past, error, reload } = useLoad(() => findPast(bucket, path), []);
   const { state: versions, confirm } = useShown(() =>
     readConsequences({ action: "delete", bucket, keys }).catch(() => null)
@@ -40,6 +45,7 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
     await guard(entries.flatMap(({ key, isDeleted }) => isDeleted ? [] : key));
     const before = await findPast(bucket, path, AbortSignal.timeout(REACH_MS_MAX))
       .catch(() => undefined);
+    if (before === undefined && past?.keepMs) await ask(() => Promise.resolve([UNCONFIRMED]));
     if (before && (before.keepMs ?? 0) < (past?.keepMs ?? 0)) {
       reload();
       throw new Error(CHANGED);
@@ -54,7 +60,9 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
         <p>Everything inside the {folders.length > 1 ? "folders" : "folder"} is deleted too.</p>
       )}
       <p class="hint recovery" role="status">{error === undefined ? recovery : UNCERTAIN}</p>
+      {!!past?.keepMs && !past.isAdmin && entries.some(isLink) && <p class="hint">{LINKS}</p>}
       {question}
+      {copyQuestion}
     </TaskDialog>
   );
 }
