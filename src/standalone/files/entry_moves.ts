@@ -49,7 +49,10 @@ export class EntryMoves {
     if (existing === undefined) plan.moves.push({ from, to });
     else if (mayMerge && existing === "directory" && (await this.#stat(from))?.kind === existing) {
       for await (const { name } of this.#tree.files.readDirectory(this.#absolute(from))) {
-        await this.plan({ from: `${from}/${name}`, to: `${to}/${name}` }, true, plan);
+        const move = { from: `${from}/${name}`, to: `${to}/${name}` };
+        // Deno cannot address a name that is not UTF-8. Such an entry is no object, and stays.
+        if (name.includes("\uFFFD") && await this.#stat(move.from) === undefined) continue;
+        await this.plan(move, true, plan);
       }
       plan.merged.push(from);
     } else plan.hasCollision = true;

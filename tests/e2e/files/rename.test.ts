@@ -117,6 +117,16 @@ for (const isServed of [true, false]) {
       assert(!existsSync(`${root}/x`));
     });
 
+    await t.step("a merge leaves a name that is not UTF-8, and moves the rest", async () => {
+      for (const name of ["latin/own", "merged/other"]) write(name);
+      const script = `: >"$1/latin/$(printf 'caf\\351')"`;
+      assert(new Deno.Command("sh", { args: ["-c", script, "sh", root] }).outputSync().success);
+      assertEquals(await rename("latin/", "merged/"), 200);
+      assertEquals(await keys("?prefix=merged"), ["merged/other", "merged/own"]);
+      assertEquals([...Deno.readDirSync(`${root}/latin`)].length, 1);
+      Deno.removeSync(`${root}/latin`, { recursive: true });
+    });
+
     await t.step("If-Match replaces the named object in one step", async () => {
       const put = async (key: string) => {
         const { headers } = await must("PUT", "/home/upload", key, { "x-amz-meta-by": key });
