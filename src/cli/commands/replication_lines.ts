@@ -28,7 +28,13 @@ export function listLines(overview: ReplicationOverview): string[] {
     ])
   );
   const rows = targets.filter((it) => !serverTargets.some(({ id }) => id === it.serverTargetId))
-    .flatMap((target) => target.rules.map((rule) => listRow(target.bucket, target, rule, [])));
+    .flatMap((target) =>
+      target.rules.map((rule) =>
+        listRow(target.bucket, target, rule, [
+          target.overriddenRules?.includes(rule.id) === true && "overridden by a rule above",
+        ])
+      )
+    );
   const heading = ["bucket", "target", "prefix", "deletions", "bandwidth", ""];
   return [
     ...alignColumns([heading, ...serverRows, ...rows]),

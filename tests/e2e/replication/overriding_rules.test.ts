@@ -26,6 +26,9 @@ Deno.test("a wider rule with deletions names the narrower ones that it overrides
     "this rule overrides narrower ones:\n  Deleting an object that starts with docs/keep/ will " +
       "then permanently delete its copy, which is kept now.\nfiles is being copied",
   );
+  const { output } = await source.replication(credentials, "list");
+  const marked = output.split("\n").filter((line) => line.endsWith("overridden by a rule above"));
+  assertEquals(marked.map((line) => line.split(/ +/)[2]).sort(), ["docs/keep/", "docs/own/"]);
   const { overridden } = JSON.parse(await add("--prefix=photos/", "--deletions", "--json"));
   assertEquals(overridden, ["photos/keep/"]);
   assertNotMatch(await add("--prefix=docs/", "--deletions"), /overrides/);
