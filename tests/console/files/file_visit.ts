@@ -92,6 +92,8 @@ export async function startFileVisit(
 
     /** Presses a button of the topmost dialog. */
     async confirm(name: string) {
+      // The buttons move when the dialog's content arrives.
+      await visit.page.waitForSelector(".dialog-body > .loading", { hidden: true });
       await visit.page.locator(`dialog footer ::-p-aria([name="${name}"][role="button"])`).click();
     },
 
