@@ -1,5 +1,9 @@
 import { assertEquals } from "@std/assert";
-import { findRepeatedName, mergeRows } from "../../src/console/app/forms/pair_rows.ts";
+import {
+  findRepeatedName,
+  mergeRows,
+  valuesOfRows,
+} from "../../src/console/app/forms/pair_rows.ts";
 
 const lower = (name) => name.toLowerCase();
 const parse = (text) => text.split(" ").filter(Boolean).map((it) => it.split("="));
@@ -28,4 +32,8 @@ Deno.test("the rows of an editor keep both clients' changes", () => {
 Deno.test("only named rows can repeat a name", () => {
   assertEquals(findRepeatedName(parse("=1 =2 a=1 b=1"), lower), undefined);
   assertEquals(findRepeatedName(parse("a=1 b=1 A=2"), lower), "a");
+});
+
+Deno.test("a tag whose name is a space is kept", () => {
+  assertEquals(valuesOfRows([[" ", "1"], ["", "2"]], lower), { " ": "1" });
 });

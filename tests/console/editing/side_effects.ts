@@ -103,7 +103,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move");
-    await sees(LINK);
+    await sees("A new folder for best/, pinned/ gets the default mode and group on disk.");
     await press("Continue");
     await sees("3 objects moved");
     assertEquals((await server.send("GET", "/moving?policy")).status, 404);
@@ -131,12 +131,47 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(Deno.readLinkSync(`${dataDir}/renaming/tour/cover`), "photo");
   });
 
+  await step("a merge without a taken name keeps its links", async () => {
+    const folder = `${dataDir}/renaming`;
+    Deno.mkdirSync(`${folder}/builds`);
+    Deno.writeTextFileSync(`${folder}/builds/v1`, "v1");
+    Deno.symlinkSync("v1", `${folder}/builds/current`);
+    Deno.symlinkSync("current", `${folder}/builds/stable`);
+    await rename("builds/", "tour");
+    await sees("The destination already exists");
+    assertNotMatch(await user.text(), /symbolic link/);
+    await press("Continue");
+    await sees("3 objects renamed");
+    assertEquals(Deno.readLinkSync(`${folder}/tour/stable`), "current");
+    assertEquals(await user.read("/renaming/tour/stable"), "v1");
+  });
+
+  await step("links that lead through each other all keep their content", async () => {
+    const folder = `${dataDir}/chained`;
+    await server.must("PUT", "/chained");
+    await server.must("PUT", "/chained/deep/a", "a");
+    Deno.writeTextFileSync(`${folder}/file`, "content");
+    // The first link is moved first, and there are more links than concurrent copies.
+    const links = ["l0", "l1", "l2", "l3", "l4", "l5", "l6"];
+    links.forEach((name, at) => Deno.symlinkSync(links[at - 1] ?? "file", `${folder}/${name}`));
+    await user.open("objects/chained/", "l6");
+    for (const name of ["file", ...links]) await user.select(name);
+    await press("Move", "deep/");
+    await sees("chained/deep/");
+    await press("Move");
+    await sees("That applies to l0, l1, l2 and 4 more.");
+    await press("Continue");
+    await sees("8 objects moved");
+    for (const name of links) assertEquals(await user.read(`/chained/deep/${name}`), "content");
+  });
+
   await step("a merge does not lead a link to the destination's file", async () => {
     await server.must("PUT", "/renaming/other/photo", "theirs");
     await rename("tour/", "other");
-    await sees(LINK);
+    await sees("That applies to tour/cover.");
     await press("Continue", "Keep both");
-    await sees("2 objects renamed");
+    await sees("5 objects renamed");
+    assertEquals(Deno.readLinkSync(`${dataDir}/renaming/other/current`), "v1");
     const names = ["cover", "photo", "photo%20(2)"];
     const contents = await Promise.all(names.map((it) => user.read(`/renaming/other/${it}`)));
     assertEquals(contents, ["ours", "theirs", "ours"]);

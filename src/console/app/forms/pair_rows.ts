@@ -7,15 +7,12 @@ export type Row = readonly [name: string, value: string];
 /** Returns a typed name as the server stores it. */
 export type Normalize = (name: string) => string;
 
-/** Omits the rows without a name. */
 export function valuesOfRows(rows: readonly Row[], normalize: Normalize): Values {
-  return Object.fromEntries(
-    rows.flatMap(([name, it]) => name.trim() ? [[normalize(name), it]] : []),
-  );
+  return Object.fromEntries(listNamed(rows, normalize));
 }
 
 export function findRepeatedName(rows: readonly Row[], normalize: Normalize): string | undefined {
-  const names = rows.flatMap(([name]) => name.trim() ? [normalize(name)] : []);
+  const names = listNamed(rows, normalize).map(([name]) => name);
   return names.find((name, at) => names.indexOf(name) < at);
 }
 
@@ -40,4 +37,9 @@ export function mergeRows(
   const hasRow = ([name, value]: Row): boolean =>
     kept.some((row) => normalize(row[0]) === name && (old.has(name) || row[1] === value));
   return [...kept, ...[...now].filter((pair) => pair[1] !== old.get(pair[0]) && !hasRow(pair))];
+}
+
+/** Returns the rows that have a name, with that name as the server stores it. */
+function listNamed(rows: readonly Row[], normalize: Normalize): readonly Row[] {
+  return rows.map(([name, value]): Row => [normalize(name), value]).filter(([name]) => name !== "");
 }

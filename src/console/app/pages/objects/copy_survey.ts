@@ -10,7 +10,7 @@ import { formatCount } from "../../parts/format.ts";
 import { readFolderPermissions } from "../../parts/permissions.ts";
 import { pathOfGrant } from "../public_access.tsx";
 import { findSeparatedLinks } from "./moved_links.ts";
-import { foldersOf, type Selection } from "./selection.ts";
+import { foldersOf, objectPages, type Selection } from "./selection.ts";
 
 export interface CopyPlan {
   /** The destination bucket. */
@@ -64,16 +64,15 @@ export async function surveyCopy(
   const wider = vacated.flatMap((it) => findWiderPattern(policy, bucket, it) ?? []);
   const merged = await findMerged(folders, plan, signal);
   const renames = isRename(selection, plan);
-  const separatedLinks = isMove
-    ? findSeparatedLinks(objects, renames ? folders.filter((it) => !merged.includes(it)) : [])
-    : [];
-  const copiesLinks = renames ? separatedLinks.length > 0 : objects.some(isLink);
+  const links = objects.filter(isLink);
+  const blocked = await findBlocked(renames && links.length > 0 ? merged : [], plan, signal);
+  const separatedLinks = isMove ? findSeparatedLinks(objects, renames ? folders : [], blocked) : [];
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
     ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
     ...merged.length > 0 ? [describeMerge(merged, plan)] : [],
     ...isMove ? await findVersionLoss(bucket, sources.keys) ?? [] : [],
-    ...copiesLinks ? [LINK_COPIED] : [],
+    ...describeLinks(renames ? separatedLinks : links, renames ? folders : []),
   ];
   return { warnings, vacated, separatedLinks };
 }
@@ -110,6 +109,31 @@ async function findMerged(
     if (page?.entries.length) merged.push(folder);
   }
   return merged;
+}
+
+/** Returns the keys in these folders, present or not, whose new names are taken. */
+async function findBlocked(
+  folders: readonly string[],
+  plan: CopyPlan,
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const blocked = new Set<string>();
+  for (const folder of folders) {
+    for await (const page of objectPages({ bucket: plan.bucket, prefix: targetOf(plan, folder) })) {
+      signal.throwIfAborted();
+      for (const { key } of page) blocked.add(plan.from + key.slice(plan.to.length));
+    }
+  }
+  return blocked;
+}
+
+/** Names the links that become files, and the `folders` that their copies create again. */
+function describeLinks(links: readonly Entry[], folders: readonly string[]): readonly string[] {
+  if (links.length === 0) return [];
+  const keys = links.map(({ key }) => key);
+  const around = folders.filter((folder) => keys.some((key) => key.startsWith(folder)));
+  const modes = ` A new folder for ${listNames(around)} gets the default mode and group on disk.`;
+  return [LINK_COPIED, `That applies to ${listNames(keys)}.${around.length > 0 ? modes : ""}`];
 }
 
 function describeMerge(folders: readonly string[], plan: CopyPlan): string {
