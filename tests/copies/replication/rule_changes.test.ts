@@ -32,7 +32,18 @@ Deno.test("a new rule ends only the protection of keys that it covers", () => {
 Deno.test("a disabled rule that is added again brings its deletions back", () => {
   const rules = [rule("docs/", true, { isEnabled: false, priority: 1 }), rule("docs/tax/", false)];
   assertEquals(findOverridden(rules), []);
-  assertEquals(adding(rules, "docs/", undefined), ["docs/tax/"]);
+  assertEquals(adding(rules, "docs/", undefined), ["docs/", "docs/tax/"]);
+});
+
+Deno.test("a paused target that is added again keeps its prefixes", () => {
+  const paused = [rule("shared/", false), rule("tmp/", true)]
+    .map((it) => ({ ...it, isEnabled: false }));
+  assertEquals(chooseRules(paused, undefined, undefined), [
+    { prefix: "shared/", copiesDeletions: false },
+    { prefix: "tmp/", copiesDeletions: true },
+  ]);
+  assertEquals(adding(paused, undefined, undefined), ["tmp/"]);
+  assertEquals(chooseRules([], undefined, undefined), [{ prefix: "", copiesDeletions: false }]);
 });
 
 Deno.test("the order decides between rules of equal priority", () => {

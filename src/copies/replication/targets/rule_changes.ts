@@ -10,7 +10,9 @@ export function chooseRules(
   prefix: string | undefined,
   copiesDeletions: boolean | undefined,
 ): AddedRule[] {
-  const kept = old.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix);
+  const enabled = old.filter(({ isEnabled }) => isEnabled);
+  // A paused target resumes with its own prefixes, because all other keys were never meant for it.
+  const kept = (enabled.length > 0 ? enabled : old).map((rule) => rule.prefix);
   const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
   const deletes = (prefix: string): boolean =>
     copiesDeletions ?? old.find((rule) => rule.prefix === prefix)?.copiesDeletions ?? false;
@@ -49,7 +51,9 @@ export function findUnprotected(
 ): string[] {
   const prefixes = new Set([...before, ...after].map(({ prefix }) => prefix));
   return [...prefixes].filter((prefix) =>
-    findRule({ rules: before }, prefix)?.copiesDeletions === false &&
+    // A disabled rule may have left copies, and deletes none of them.
+    before.some((rule) => prefix.startsWith(rule.prefix)) &&
+    !findRule({ rules: before }, prefix)?.copiesDeletions &&
     findRule({ rules: after }, prefix)?.copiesDeletions
   );
 }
