@@ -25,9 +25,7 @@ const CASES = {
   VERSIONING_FORM: ["versioning", { status: [/^(?:Status|Exclude)/, "Suspended"] }],
   LOCK_FORM: ["object-lock", {
     enabled: [/^$/, "Enabled"],
-    mode: [/\/Mode/, "GOVERNANCE", "COMPLIANCE"],
-    period: [/\/(?:Days|Years)/, "3"],
-    unit: [/\/(?:Days|Years)/, "Days", "Years"],
+    retention: [/^Rule\//, "", "GOVERNANCE 3 Days", "COMPLIANCE 3 Years"],
   }],
   QUOTA_FORM: ["quota", {
     gigabytes: [/^StorageQuota/, "0.5", "20"],

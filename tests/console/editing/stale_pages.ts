@@ -29,7 +29,7 @@ const SETTINGS = {
     ["ChangeObject lock"],
     { "New versions": "GOVERNANCE", "Period": "3" },
     `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>
-      <Mode>GOVERNANCE</Mode><Years>7</Years></DefaultRetention></Rule></ObjectLockConfiguration>`,
+      <Mode>COMPLIANCE</Mode><Years>7</Years></DefaultRetention></Rule></ObjectLockConfiguration>`,
     "7",
   ],
   "cors": [
@@ -330,8 +330,9 @@ export async function testStalePages(step, user): Promise<void> {
       await press(save);
       await seesDialogs(buttons.length - 1);
       assertNotEquals(await user.read(`/stale?${name}`), stored);
-      // The other fields are separate, so both changes apply. A policy is one text.
-      if (!["policy", "object-lock"].includes(name)) await has(`/stale?${name}`, part, "mine");
+      // The other fields are separate, so both changes apply. A policy or a retention is one value.
+      if (name === "object-lock") await has(`/stale?${name}`, "GOVERNANCE", "<Days>3<");
+      else if (name !== "policy") await has(`/stale?${name}`, part, "mine");
     });
   }
 

@@ -5,7 +5,7 @@ import { METADATA_FORM } from "../forms/object_forms.ts";
 import { client, pathOf } from "./client.ts";
 import { decodeHeader } from "./header_text.ts";
 import { type VersionId, WITH_FILE_DATE } from "./objects.ts";
-import { hasCode } from "./server_error.ts";
+import { hasCode, NO_OBJECT, ServerError } from "./server_error.ts";
 import { childOf, childrenOf, element, leaf, textOf } from "./xml.ts";
 
 export interface ObjectDetails {
@@ -59,7 +59,11 @@ export const REPLACED = [
 export async function readHeaders(bucket: string, { key, versionId }: VersionId): Promise<Headers> {
   const path = pathOf(bucket, key);
   const query = { versionId, ...WITH_FILE_DATE };
-  return (await client.send({ method: "HEAD", path, query })).headers;
+  const response = await client.send({ method: "HEAD", path, query }).catch((error) => {
+    // The response to a HEAD request has no body that could explain it.
+    throw hasCode(error, "404") ? new ServerError("404", NO_OBJECT) : error;
+  });
+  return response.headers;
 }
 
 /**

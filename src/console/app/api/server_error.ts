@@ -14,6 +14,7 @@ export class ServerError extends Error {
   }
 }
 
+export const NO_OBJECT = "The object does not exist. It may have been deleted.";
 /** The message of a refusal for which the server gives no reason. */
 const DENIED = "Access Denied.";
 
@@ -24,7 +25,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   BucketNotEmpty: "The bucket is not empty. Delete all objects and their versions first.",
   InvalidAccessKeyId: "This user name or access key does not exist.",
   NoSuchBucket: "The bucket does not exist. It may have been deleted.",
-  NoSuchKey: "The object does not exist. It may have been deleted.",
+  NoSuchKey: NO_OBJECT,
   RequestTimeTooSkewed:
     "The clock of this device differs from the server's by more than 15 minutes.",
   SignatureDoesNotMatch: "The password or secret key is wrong.",

@@ -20,26 +20,39 @@ export const VERSIONING_FORM = formOf<Tree>({
   },
 });
 
-const unitOf = (tree: Tree): string => has(tree, `${RETENTION}/Years`) ? "Years" : "Days";
-const periodOf = (tree: Tree): string => textIn(tree, `${RETENTION}/${unitOf(tree)}`);
+/** A default retention as it is typed. Without a mode, there is none. */
+export type Retention = Readonly<Record<"mode" | "period" | "unit", string>>;
 
 export const LOCK_FORM = formOf<Tree>({
   enabled: textField("ObjectLockEnabled"),
-  period: {
-    get: periodOf,
-    set: (tree, period) => withTexts(tree, `${RETENTION}/${unitOf(tree)}`, period),
-  },
-  unit: {
-    get: unitOf,
-    set: (tree, unit) =>
-      withTexts(
-        withTexts(tree, `${RETENTION}/${unitOf(tree)}`),
+  // This is one field, so that a conflict cannot join the user's number with another client's unit.
+  retention: {
+    get(tree) {
+      const unit = has(tree, `${RETENTION}/Years`) ? "Years" : "Days";
+      const period = textIn(tree, `${RETENTION}/${unit}`);
+      return formatRetention({ mode: textIn(tree, `${RETENTION}/Mode`), period, unit });
+    },
+    set(tree, value) {
+      const { mode, period, unit } = parseRetention(value);
+      const without = withTexts(tree, "Rule");
+      if (mode === "") return without;
+      return withTexts(
+        withTexts(without, `${RETENTION}/Mode`, mode),
         `${RETENTION}/${unit}`,
-        periodOf(tree),
-      ),
+        period,
+      );
+    },
   },
-  mode: textField(`${RETENTION}/Mode`, "Rule"),
 });
+
+export function formatRetention({ mode, period, unit }: Retention): string {
+  return mode && `${mode} ${period} ${unit}`;
+}
+
+export function parseRetention(value = ""): Retention {
+  const [mode = "", period = "30", unit = "Days"] = value.split(" ");
+  return { mode, period, unit };
+}
 
 export const QUOTA_FORM = formOf<Tree>({
   gigabytes: {

@@ -4,7 +4,7 @@ import { ENCRYPTION_FORM, QUOTA_FORM, WEBSITE_FORM } from "../../forms/bucket_fo
 import { findAll, has, textIn, textsIn, type Tree } from "../../forms/xml_tree.ts";
 import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
-import { counted, formatBytes } from "../../parts/format.ts";
+import { counted, formatBytes, formatKeep } from "../../parts/format.ts";
 import { formSetting } from "./setting.tsx";
 
 const ALGORITHMS = {
@@ -28,11 +28,13 @@ export const QUOTA = formSetting({
   title: "Size limit",
   hint: "The maximum size of the bucket, including noncurrent versions.",
   form: QUOTA_FORM,
-  describe: (root) =>
-    bytesOf(root) === 0
-      ? "Off"
-      : formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : "") +
-        (drops(root) ? ", even of unsent objects" : ""),
+  describe(root) {
+    if (bytesOf(root) === 0) return "Off";
+    const unusedMs = 1000 * Number(textIn(root, "UnusedSeconds"));
+    return formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : "") +
+      (drops(root) ? ", even of unsent objects" : "") +
+      (unusedMs > 0 ? `, and objects expire if unused for ${formatKeep(unusedMs)}` : "");
+  },
   render: ({ document, bind }, bucket) => ({
     children: (
       <>

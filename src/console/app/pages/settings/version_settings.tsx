@@ -1,6 +1,12 @@
 /** The settings for versioning and Object Lock. */
 
-import { LOCK_FORM, VERSIONING_FORM } from "../../forms/bucket_forms.ts";
+import {
+  formatRetention,
+  LOCK_FORM,
+  parseRetention,
+  type Retention,
+  VERSIONING_FORM,
+} from "../../forms/bucket_forms.ts";
 import { has, textIn, textsIn, type Tree } from "../../forms/xml_tree.ts";
 import { Choice, Field } from "../../parts/field.tsx";
 import { counted } from "../../parts/format.ts";
@@ -54,13 +60,14 @@ export const LOCK = formSetting({
   hint: "Protects new versions from deletion for a retention period.",
   form: LOCK_FORM,
   describe(root) {
-    const { enabled, mode, period, unit } = LOCK_FORM.read(root);
+    const { enabled, retention } = LOCK_FORM.read(root);
+    const { mode, period, unit } = parseRetention(retention);
     if (!enabled) return "Off";
     if (!mode) return "On, no default retention";
     return `${counted(Number(period), unit === "Days" ? "day" : "year")} (${mode.toLowerCase()})`;
   },
   suggest: () => ({ enabled: "Enabled" }),
-  render: ({ document, values, bind, change }) => ({
+  render: ({ document, bind }) => ({
     action: document?.children.length === 0 ? "Turn on object lock" : "Save",
     children: (
       <>
@@ -69,19 +76,29 @@ export const LOCK = formSetting({
             Object lock cannot be turned off again. It requires versioning, so enable that first.
           </p>
         )}
-        <Choice
-          label="New versions"
-          {...bind("mode")}
-          onChange={(mode) => change({ mode, period: mode && (values["period"] || "30") })}
-          options={MODES}
-        />
-        {values["mode"] !== "" && (
-          <div class="field-pair">
-            <Field label="Period" type="number" {...bind("period")} />
-            <Choice label="Unit" {...bind("unit")} options={{ Days: "Days", Years: "Years" }} />
-          </div>
-        )}
+        <RetentionFields {...bind("retention")} />
       </>
     ),
   }),
 });
+
+function RetentionFields(
+  { value, onChange }: { value: string; onChange: (value: string) => void },
+) {
+  const retention = parseRetention(value);
+  const bind = (name: keyof Retention) => ({
+    value: retention[name],
+    onChange: (part: string) => onChange(formatRetention({ ...retention, [name]: part })),
+  });
+  return (
+    <>
+      <Choice label="New versions" {...bind("mode")} options={MODES} />
+      {retention.mode !== "" && (
+        <div class="field-pair">
+          <Field label="Period" type="number" {...bind("period")} />
+          <Choice label="Unit" {...bind("unit")} options={{ Days: "Days", Years: "Years" }} />
+        </div>
+      )}
+    </>
+  );
+}
