@@ -61,6 +61,14 @@ Deno.test("a symbolic link in a member's folder", {
     assertEquals(await targetOf(ann, "small"), "");
     assertEquals(await targetOf(ann, "alias"), "ann/own");
     assertEquals(await targetOf(server, "small"), "bob/small");
+    assertEquals(await targetOf(ann, "chained"), "");
+    assertEquals(await targetOf(server, "chained"), "ann/small");
+    // This link leads to ann's own file, but through a name that she may not know.
+    Deno.symlinkSync("../ann/own", `${root}/bob/detour`);
+    Deno.symlinkSync("../bob/detour", `${root}/ann/detour`);
+    await ann.must("HEAD", "/home/ann/detour");
+    assertEquals(await targetOf(ann, "detour"), "ann/own");
+    assertEquals(await targetOf(server, "detour"), "bob/detour");
   });
 
   await t.step("needs permission for its target in every kind of read", async () => {

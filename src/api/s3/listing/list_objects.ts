@@ -6,13 +6,19 @@ import type { ListPage, ListPosition, ObjectInfo } from "../../../store/object_s
 import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
 import { type FileTimeOf, findFileTimes } from "../file_times.ts";
-import { concealLinks } from "./listed_links.ts";
+import { concealLinks, findNextLinks } from "./listed_links.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { isTolerant } from "../../protocol/tolerance.ts";
 import type { BucketHandler } from "../call.ts";
 import { ListTerms } from "./list_terms.ts";
+
+/** The facts that a listing with `x-zs3-file-time` adds. */
+interface FileFacts {
+  readonly fileTimeOf: FileTimeOf;
+  readonly nextLinks: ReadonlyMap<string, string>;
+}
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjects.html */
 export const listObjects: BucketHandler = async (call) => {
@@ -58,7 +64,9 @@ export const listObjectsV2: BucketHandler = async (call) => {
     ContinuationToken: token,
     NextContinuationToken: page.next && formatToken(page.next),
   };
-  const entries = entryElements(shown, terms, ownerOf, metadata, findFileTimes(call));
+  const fileTimeOf = findFileTimes(call);
+  const files = fileTimeOf && { fileTimeOf, nextLinks: await findNextLinks(call, shown) };
+  const entries = entryElements(shown, terms, ownerOf, metadata, files);
   return xmlReply(xmlDocument("ListBucketResult", head, entries));
 };
 
@@ -77,7 +85,7 @@ function entryElements(
   terms: ListTerms,
   ownerOf: OwnerOf,
   metadata?: ListedMetadata,
-  fileTimeOf?: FileTimeOf,
+  files?: FileFacts,
 ): readonly Xml[] {
   const objects: Xml[] = [];
   const prefixes: Xml[] = [];
@@ -87,16 +95,16 @@ function entryElements(
       const { object } = entry;
       const key = text(terms.name(object.key));
       const facts = terms.objectElements(object, ownerOf(object)) + (metadata?.get(object) ?? "") +
-        (fileTimeOf ? fileElement(object, terms, fileTimeOf) : "");
+        (files ? fileElement(object, terms, files) : "");
       objects.push(markup(`<Contents><Key>${key}</Key>${facts}</Contents>`));
     }
   }
   return [...objects, ...prefixes];
 }
 
-function fileElement(object: ObjectInfo, terms: ListTerms, fileTimeOf: FileTimeOf): string {
-  const { linkTarget } = object.meta;
-  if (linkTarget !== undefined) return `<Symlink>${text(terms.name(linkTarget))}</Symlink>`;
-  const mtimeMs = fileTimeOf(object);
+function fileElement(object: ObjectInfo, terms: ListTerms, files: FileFacts): string {
+  const target = files.nextLinks.get(object.key) ?? object.meta.linkTarget;
+  if (target !== undefined) return `<Symlink>${text(terms.name(target))}</Symlink>`;
+  const mtimeMs = files.fileTimeOf(object);
   return mtimeMs === undefined ? "" : `<FileTime>${formatXmlDate(mtimeMs)}</FileTime>`;
 }

@@ -7,14 +7,14 @@ import { ignoreCodes } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ListEntry, VersionEntry } from "../../../store/object_store.ts";
 import { withMeta } from "../../../store/rules/changes.ts";
+import { Store } from "../../../store/store.ts";
 import type { AuthorizationContext } from "../access.ts";
-import { authorizeLink } from "../authorize.ts";
+import { authorizeLink, authorizeRead } from "../authorize.ts";
 
 const EMPTY_MD5 = "d41d8cd98f00b204e9800998ecf8427e";
 
 /**
  * Lists each link whose target the caller may not read as an empty object, which can be deleted.
- * Such a link does not name its target either.
  */
 export async function concealLinks<Entry extends ListEntry | VersionEntry>(
   call: AuthorizationContext,
@@ -26,15 +26,44 @@ export async function concealLinks<Entry extends ListEntry | VersionEntry>(
   const turn = new TimeSlice();
   for (const [index, entry] of entries.entries()) {
     if (entry.kind !== "object" || !isLink(entry)) continue;
-    // Each decision stands for one GET, and gets the step budget of one.
-    const request = { ...call.request, effort: { left: LIMITS.policyStepsMax } };
-    const reading = authorizeLink({ ...call, request, turn }, entry.object).then(() => true);
-    if (await reading.catch(ignoreCodes("AccessDenied"))) continue;
+    if (await isPermitted(authorizeLink(asOneGet(call, turn), entry.object))) continue;
     const meta = { ...entry.object.meta, linkTarget: "" };
     const object = { ...withMeta(entry.object, meta), size: 0, etag: EMPTY_MD5 };
     shown[index] = { ...entry, object };
   }
   return shown;
+}
+
+/**
+ * Takes the result of `concealLinks`. Maps the key of each link that points to another link to the
+ * key of that one, if the caller may read it.
+ */
+export async function findNextLinks(
+  call: AuthorizationContext,
+  entries: readonly ListEntry[],
+): Promise<ReadonlyMap<string, string>> {
+  const { store } = call.services;
+  const tree = store instanceof Store ? store.index.tree : undefined;
+  const nextLinks = new Map<string, string>();
+  const turn = new TimeSlice();
+  for (const entry of entries) {
+    if (entry.kind !== "object" || !entry.object.meta.linkTarget) continue;
+    if (turn.isOver) await turn.rest();
+    const key = await tree?.findNextLink(entry.object);
+    if (key === undefined) continue;
+    const reading = authorizeRead(asOneGet(call, turn), { bucket: entry.object.bucket, key });
+    if (await isPermitted(reading)) nextLinks.set(entry.object.key, key);
+  }
+  return nextLinks;
+}
+
+/** Gives a decision the step budget of one GET, for which it stands. */
+function asOneGet(call: AuthorizationContext, turn: TimeSlice): AuthorizationContext {
+  return { ...call, request: { ...call.request, effort: { left: LIMITS.policyStepsMax } }, turn };
+}
+
+async function isPermitted(authorization: Promise<unknown>): Promise<boolean> {
+  return await authorization.then(() => true).catch(ignoreCodes("AccessDenied")) ?? false;
 }
 
 function isLink(entry: ListEntry | VersionEntry): boolean {
