@@ -197,7 +197,7 @@ async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Field
   return await announceEviction(asking.services, bucket, quota);
 }
 
-/** Names the keys whose deletions a target starts to copy. With an `id`, that rule is removed. */
+/** Names the keys and deletions that a target starts to copy. With an `id`, that rule is removed. */
 async function previewRuleChange(asking: Asking, { name, settings }: BucketInfo, fields: Fields) {
   const actions = ["PutReplicationConfiguration"];
   await requireAccess(asking, { need: "own", actions, bucket: name });
@@ -208,7 +208,12 @@ async function previewRuleChange(asking: Asking, { name, settings }: BucketInfo,
   const changed = id === undefined
     ? withRules(rules, added, "", [])
     : rules.filter((it) => it.id !== id);
-  return { effects: findUnprotected(rules, changed).map(describeUnprotected) };
+  const resumed = changed.filter(({ id, isEnabled }) =>
+    isEnabled && rules.some((old) => old.id === id && !old.isEnabled)
+  ).map(({ prefix }) =>
+    `The disabled rule for ${prefix || "all objects"} will copy objects again.`
+  );
+  return { effects: [...resumed, ...findUnprotected(rules, changed).map(describeUnprotected)] };
 }
 
 /** Applies the rules with the code of the lifecycle job, at the time of its next daily run. */

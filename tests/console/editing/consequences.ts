@@ -180,7 +180,10 @@ export async function testConsequences(step, user, { folder, mirror, dataDir }):
     await server.must("PUT", "/camera");
     const expiring = EVICTING.replace("</Quota>", "<UnusedSeconds>9000</UnusedSeconds></Quota>");
     await server.must("PUT", "/camera?quota", expiring);
-    await user.open("settings/camera", "with eviction, and objects expire if unused for 2 h");
+    await user.open(
+      "settings/camera",
+      "with eviction, and objects expire if unused for 150 minutes",
+    );
     await press("ChangeSize limit");
     await fill("When the bucket is full", "drop-unsent");
     await press("Save");

@@ -113,8 +113,8 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(namesIn(folder), ["deep"]);
   });
 
-  const rename = async (entry, name) => {
-    await user.open("objects/renaming/", entry.replace("/", ""));
+  const rename = async (entry, name, bucket = "renaming") => {
+    await user.open(`objects/${bucket}/`, entry.replace("/", ""));
     await user.select(entry);
     await press("Rename");
     await fill("New name", name);
@@ -151,7 +151,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await server.must("PUT", "/chained");
     await server.must("PUT", "/chained/deep/a", "a");
     Deno.writeTextFileSync(`${folder}/file`, "content");
-    // The first link is moved first, and there are more links than concurrent copies.
+    // The innermost link is listed first, and there are more links than concurrent copies.
     const links = ["l0", "l1", "l2", "l3", "l4", "l5", "l6"];
     links.forEach((name, at) => Deno.symlinkSync(links[at - 1] ?? "file", `${folder}/${name}`));
     await user.open("objects/chained/", "l6");
@@ -159,10 +159,30 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("chained/deep/");
     await press("Move");
-    await sees("That applies to l0, l1, l2 and 4 more.");
+    await sees("That applies to l6, l5, l4 and 4 more.");
     await press("Continue");
     await sees("8 objects moved");
     for (const name of links) assertEquals(await user.read(`/chained/deep/${name}`), "content");
+    assertEquals(namesIn(folder), ["deep"]);
+  });
+
+  await step("a merge leads no link to another link or a folder of the destination", async () => {
+    const folder = `${dataDir}/chained`;
+    for (const key of ["x", "a/t", "b/l", "b/t/x"]) {
+      Deno.mkdirSync(`${folder}/${key}`.replace(/[^/]+$/, ""), { recursive: true });
+      Deno.writeTextFileSync(`${folder}/${key}`, key);
+    }
+    for (const [name, to] of Object.entries({ l: "../x", m: "l", n: "t" })) {
+      Deno.symlinkSync(to, `${folder}/a/${name}`);
+    }
+    await rename("a/", "b", "chained");
+    await sees("That applies to a/m, a/n.");
+    await press("Continue", "Keep both");
+    await sees("4 objects renamed");
+    const names = ["l", "l%20(2)", "m", "n", "t"];
+    const contents = await Promise.all(names.map((it) => user.read(`/chained/b/${it}`)));
+    assertEquals(contents, ["b/l", "x", "x", "a/t", "a/t"]);
+    assertEquals(namesIn(folder), ["b", "deep", "x"]);
   });
 
   await step("a merge does not lead a link to the destination's file", async () => {
@@ -343,6 +363,59 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await sees("Deleting an object that starts with key/");
     await press("Continue");
     await sees("Keys that start with keep/, without deletions (overridden by a rule above)");
+  });
+
+  await step("adding a paused target again names the rules that resume", async () => {
+    const rules = await user.read("/sender?replication");
+    await server.must(
+      "PUT",
+      "/sender?replication",
+      rules.replaceAll(/(?<!Replication>)<Status>Enabled/g, "<Status>Disabled"),
+    );
+    await user.open("replication", "keep/");
+    await press("Add rule");
+    await fill("Source bucket", "sender");
+    await fill("Target URL", `${url}/receiver`);
+    await fill("Target access key", ROOT.accessKeyId);
+    await fill("Target secret key", ROOT.secretAccessKey);
+    await press("Add");
+    await sees("The disabled rule for keep/ will copy objects again.");
+    await sees(UNPROTECTED);
+  });
+
+  await step("a default retention that is switched off and on keeps its period", async () => {
+    const lock = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>" +
+      "<DefaultRetention><Mode>COMPLIANCE</Mode><Years>7</Years></DefaultRetention></Rule>" +
+      "</ObjectLockConfiguration>";
+    await server.must("PUT", "/onhold?object-lock", lock);
+    await user.open("settings/onhold", "7 years");
+    await press("ChangeObject lock");
+    await fill("New versions", "");
+    await user.page.waitForSelector("dialog .field-pair", { hidden: true });
+    await fill("New versions", "GOVERNANCE");
+    assertEquals(await user.valueOf("Period"), "7");
+    await press("Save");
+    await sees("7 years (governance)");
+  });
+
+  await step("a website's input stays visible after a change of its kind", async () => {
+    const setWebsite = (content) =>
+      server.must(
+        "PUT",
+        "/wide?website",
+        `<WebsiteConfiguration>${content}</WebsiteConfiguration>`,
+      );
+    await setWebsite(
+      "<RedirectAllRequestsTo><HostName>a.example</HostName></RedirectAllRequestsTo>",
+    );
+    await user.open("settings/wide", "a.example");
+    await press("ChangeWebsite");
+    await fill("Redirect to", "b.example");
+    await setWebsite("<IndexDocument><Suffix>theirs.html</Suffix></IndexDocument>");
+    await press("Save");
+    await sees(STALE);
+    const values = [await user.valueOf("Redirect to"), await user.valueOf("Index document")];
+    assertEquals(values, ["b.example", "theirs.html"]);
   });
 
   await step("a deletion asks again if the copy that it promised cannot be checked", async () => {

@@ -73,6 +73,13 @@ export function formatSeconds(seconds: number): string {
   return seconds < 86_400 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} d`;
 }
 
+/** Formats a setting's period exactly, in the largest unit that divides it. */
+export function formatPeriod(seconds: number): string {
+  const units = Object.entries({ day: 86_400, hour: 3600, minute: 60 });
+  const [unit, length] = units.find(([, length]) => seconds % length === 0) ?? ["second", 1];
+  return counted(seconds / length, unit);
+}
+
 /** Formats the period for which a copy keeps its past. It rounds down, to promise no more. */
 export function formatKeep(keepMs: number): string {
   const days = Math.floor(keepMs / 86_400_000);

@@ -45,13 +45,6 @@ interface Transfer {
   readonly skipped: Set<string>;
 }
 
-/** The place of an object's new copy. */
-interface Copy {
-  readonly source: CopySource;
-  readonly bucket: string;
-  readonly key: string;
-}
-
 const ACL_RESET = "The server can only copy these objects, and you may not read their ACLs. " +
   "Moving them resets the ACLs to private, so anyone who has access only through one will lose it.";
 const LOCK_LEFT = "A retention or legal hold does not follow a moved object. The locked version " +
@@ -83,8 +76,7 @@ export async function copySelection(
   const skipped = new Set<string>();
   const transfer = { selection, plan, task, batch, skipped };
   try {
-    await replaceLinks(separatedLinks, transfer);
-    const copied = new Set(separatedLinks.map(({ key }) => key));
+    const copied = await replaceLinks(separatedLinks, transfer);
     if (isRename(selection, plan)) await renameRest(copied, transfer);
     else await copyAll(objects.filter(({ key }) => !copied.has(key)), transfer);
     await removePublicAccess(selection.bucket, vacated).catch((error) => {
@@ -109,9 +101,8 @@ async function renameRest(copied: ReadonlySet<string>, transfer: Transfer): Prom
   );
   const rest = (await listSelection({ ...selection, entries }, task))
     .filter(({ key }) => !copied.has(key));
-  const links = new Set(findSeparatedLinks(rest));
-  await replaceLinks([...links], transfer);
-  await copyAll(rest.filter((it) => !links.has(it)), transfer);
+  const links = await replaceLinks(findSeparatedLinks(rest), transfer);
+  await copyAll(rest.filter(({ key }) => !links.has(key)), transfer);
   // This moves the empty subfolders and removes the old folders, now that their objects are gone.
   const isEmptied = (folder: string) => !skipped.values().some((key) => key.startsWith(folder));
   // The objects of a refused folder have all moved, even if its other entries cannot follow.
@@ -143,39 +134,29 @@ async function renameFolders(
   return { merged, refused };
 }
 
-function copyAll(objects: readonly Entry[], transfer: Transfer): Promise<void> {
-  const { plan, task } = transfer;
+/** Moves links as copies of their targets, stage by stage. Returns their keys. */
+async function replaceLinks(
+  stages: readonly (readonly Entry[])[],
+  transfer: Transfer,
+): Promise<ReadonlySet<string>> {
+  for (const links of stages) await copyAll(links, transfer, true);
+  return new Set(stages.flat().map(({ key }) => key));
+}
+
+/** With `mustCopy`, an object is copied even if the server could rename it. */
+function copyAll(objects: readonly Entry[], transfer: Transfer, mustCopy = false): Promise<void> {
+  const { selection: { bucket }, plan, task, skipped } = transfer;
   return forEachObject(objects, plan.verb, task, async ({ key }) => {
-    const copy = await writeOne(key, transfer, { mayRename: true });
-    if (copy !== undefined && plan.verb !== "copied") await deleteOriginal(copy);
+    if (!await copyOne({ bucket, key }, transfer, mustCopy)) skipped.add(key);
   });
 }
 
-/** Moves links as copies of their targets. Any link may lead through another, so all copies go first. */
-async function replaceLinks(links: readonly Entry[], transfer: Transfer): Promise<void> {
-  const { plan, task } = transfer;
-  const copies: Copy[] = [];
-  await forEachObject(links, plan.verb, task, async ({ key }) => {
-    const copy = await writeOne(key, transfer, { mayRename: false });
-    if (copy !== undefined) copies.push(copy);
-  });
-  await forEachObject(copies, plan.verb, task, (copy) =>
-    // A link is no longer an object once the one that it leads through has been deleted.
-    deleteOriginal(copy).catch((error) => {
-      if (!hasCode(error, "NoSuchKey")) throw error;
-    }));
-}
-
-/**
- * Writes one object under its new name. Returns the copy, or undefined if the server has renamed the
- * object or the user has skipped it.
- */
-async function writeOne(
-  sourceKey: string,
-  { selection, plan, batch, skipped, task: { signal } }: Transfer,
-  options: { readonly mayRename: boolean },
-): Promise<Copy | undefined> {
-  const from = { bucket: selection.bucket, key: sourceKey };
+/** Copies or moves one object. Returns false if the user skips it. */
+async function copyOne(
+  from: { readonly bucket: string; readonly key: string },
+  { plan, batch, task: { signal } }: Transfer,
+  mustCopy: boolean,
+): Promise<boolean> {
   const { bucket, verb } = plan;
   const toKey = targetOf(plan, from.key);
   const isMove = verb !== "copied";
@@ -190,7 +171,7 @@ async function writeOne(
     writtenKey = key; // The user may choose to keep both files.
     // The key of a folder's marker would name the whole folder.
     const isFile = !key.endsWith("/");
-    const mayRename = options.mayRename && keepsAcl && isFile;
+    const mayRename = keepsAcl && isFile && !mustCopy;
     // Without a condition, the user has chosen to replace an object that they cannot read.
     const replacing = "if-none-match" in condition ? {} : { "if-match": "*" };
     if (mayRename && await renameObject(bucket, from.key, key, { ...replacing, ...condition })) {
@@ -213,17 +194,12 @@ async function writeOne(
       if (!isMarker) throw error; // Folders with the same name are merged.
     }
   };
-  if (await new Destination(batch, bucket, toKey).write(signal, send)) {
-    return copied && { source: copied, bucket, key: writtenKey };
-  }
-  skipped.add(sourceKey);
-  return undefined;
-}
-
-function deleteOriginal({ source, ...target }: Copy): Promise<void> {
-  return deleteSource(source, target).catch((error) => {
+  if (!await new Destination(batch, bucket, toKey).write(signal, send)) return false;
+  if (!isMove || copied === undefined) return true;
+  await deleteSource(copied, { bucket, key: writtenKey }).catch((error) => {
     throw hasCode(error, "PreconditionFailed") ? new Error(SOURCE_CHANGED) : error;
   });
+  return true;
 }
 
 /** Prevents a later folder with one of these names from being public. */

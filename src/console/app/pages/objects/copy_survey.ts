@@ -9,7 +9,7 @@ import { findWiderPattern, listPublicFolders } from "../../forms/public_folders.
 import { formatCount } from "../../parts/format.ts";
 import { readFolderPermissions } from "../../parts/permissions.ts";
 import { pathOfGrant } from "../public_access.tsx";
-import { findSeparatedLinks } from "./moved_links.ts";
+import { collidesWith, findSeparatedLinks } from "./moved_links.ts";
 import { foldersOf, objectPages, type Selection } from "./selection.ts";
 
 export interface CopyPlan {
@@ -25,8 +25,8 @@ export interface CopySurvey {
   readonly warnings: readonly string[];
   /** The prefixes of the source's folders whose public statements a move removes. */
   readonly vacated: readonly string[];
-  /** The links that must be copied before anything else moves. */
-  readonly separatedLinks: readonly Entry[];
+  /** The links that must be copied before anything else moves, in stages. */
+  readonly separatedLinks: readonly (readonly Entry[])[];
 }
 
 interface BucketKeys {
@@ -65,14 +65,16 @@ export async function surveyCopy(
   const merged = await findMerged(folders, plan, signal);
   const renames = isRename(selection, plan);
   const links = objects.filter(isLink);
-  const blocked = await findBlocked(renames && links.length > 0 ? merged : [], plan, signal);
-  const separatedLinks = isMove ? findSeparatedLinks(objects, renames ? folders : [], blocked) : [];
+  const taken = await listTaken(renames && links.length > 0 ? merged : [], plan, signal);
+  const separatedLinks = isMove
+    ? findSeparatedLinks(objects, renames ? folders : [], collidesWith(taken))
+    : [];
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
     ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
     ...merged.length > 0 ? [describeMerge(merged, plan)] : [],
     ...isMove ? await findVersionLoss(bucket, sources.keys) ?? [] : [],
-    ...describeLinks(renames ? separatedLinks : links, renames ? folders : []),
+    ...describeLinks(renames ? separatedLinks.flat() : links, renames ? folders : []),
   ];
   return { warnings, vacated, separatedLinks };
 }
@@ -111,20 +113,20 @@ async function findMerged(
   return merged;
 }
 
-/** Returns the keys in these folders, present or not, whose new names are taken. */
-async function findBlocked(
+/** Returns the keys at the destinations of these folders, as they would be named in the source. */
+async function listTaken(
   folders: readonly string[],
   plan: CopyPlan,
   signal: AbortSignal,
-): Promise<ReadonlySet<string>> {
-  const blocked = new Set<string>();
+): Promise<readonly string[]> {
+  const taken: string[] = [];
   for (const folder of folders) {
     for await (const page of objectPages({ bucket: plan.bucket, prefix: targetOf(plan, folder) })) {
       signal.throwIfAborted();
-      for (const { key } of page) blocked.add(plan.from + key.slice(plan.to.length));
+      taken.push(...page.map(({ key }) => plan.from + key.slice(plan.to.length)));
     }
   }
-  return blocked;
+  return taken;
 }
 
 /** Names the links that become files, and the `folders` that their copies create again. */

@@ -7,21 +7,42 @@ import { type Entry, findLinkTarget } from "../../api/objects.ts";
 
 /**
  * Returns the links among `objects` whose targets are among them too, unless a rename keeps them
- * intact. That needs one of the `folders` to contain both ends, and neither of them to be among the
- * `blocked` keys, whose new names are taken.
+ * intact. That needs one of the `folders` to contain both ends, and both new names to be free.
+ *
+ * A link can point to another link, so the result has stages. No link points to an earlier stage.
  */
 export function findSeparatedLinks(
   objects: readonly Entry[],
   folders: readonly string[] = [],
-  blocked: ReadonlySet<string> = new Set(),
-): readonly Entry[] {
-  const keys = new Set(objects.map(({ key }) => key));
+  isBlocked: (key: string) => boolean = () => false,
+): readonly (readonly Entry[])[] {
+  const linksTo = Map.groupBy(objects, findLinkTarget);
   const staysWith = (link: string, target: string): boolean =>
-    !blocked.has(link) && !blocked.has(target) &&
-    folders.some((folder) => link.startsWith(folder) && target.startsWith(folder));
-  // The links to one file can lead through each other, so one that is separated may break the rest.
-  return [...Map.groupBy(objects, findLinkTarget)].flatMap(([target, links]) => {
-    const isMoved = target !== undefined && keys.has(target);
-    return isMoved && links.some(({ key }) => !staysWith(key, target)) ? links : [];
-  });
+    folders.some((folder) => link.startsWith(folder) && target.startsWith(folder)) &&
+    !isBlocked(link) && !isBlocked(target);
+  const separated = new Set(
+    objects.flatMap(({ key }) => linksTo.get(key)?.filter((it) => !staysWith(it.key, key)) ?? []),
+  );
+  // A set's loop also visits the additions, so this follows chains of any length.
+  for (const { key } of separated) linksTo.get(key)?.forEach((link) => separated.add(link));
+  const stages: Entry[][] = [];
+  while (separated.size > 0) {
+    const free = [...separated].filter(({ key }) =>
+      !linksTo.get(key)?.some((it) => separated.has(it))
+    );
+    // A listing is no snapshot, so links that change during it can seem to form a cycle.
+    const stage = free.length > 0 ? free : [...separated];
+    stage.forEach((link) => separated.delete(link));
+    stages.push(stage);
+  }
+  return stages;
+}
+
+/** Returns whether a key collides with one of `taken`. On disk, a file also blocks a folder. */
+export function collidesWith(taken: readonly string[]): (key: string) => boolean {
+  const parentsOf = (key: string): string[] =>
+    [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index));
+  const files = new Set(taken);
+  const folders = new Set(taken.flatMap(parentsOf));
+  return (key) => files.has(key) || folders.has(key) || parentsOf(key).some((it) => files.has(it));
 }

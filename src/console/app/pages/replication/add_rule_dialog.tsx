@@ -51,7 +51,7 @@ export function AddRuleDialog({ isWhole, onAdded }: AddRuleDialogProps) {
   const [encrypts, setEncrypts] = useState(false);
   const keepMs = parseInt(form.keep) * DAY_MS || undefined;
   const copiesDeletions = form.deletions === "" ? undefined : form.deletions === "true";
-  const [question, ask] = useGuard("Keep less in this copy?");
+  const [question, ask] = useGuard("Change what this copy holds?");
   const bind = (name: keyof typeof EMPTY) => ({
     value: form[name],
     onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),

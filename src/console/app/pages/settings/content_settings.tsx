@@ -4,7 +4,7 @@ import { ENCRYPTION_FORM, QUOTA_FORM, WEBSITE_FORM } from "../../forms/bucket_fo
 import { findAll, has, textIn, textsIn, type Tree } from "../../forms/xml_tree.ts";
 import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
-import { counted, formatBytes, formatKeep } from "../../parts/format.ts";
+import { counted, formatBytes, formatPeriod } from "../../parts/format.ts";
 import { formSetting } from "./setting.tsx";
 
 const ALGORITHMS = {
@@ -30,10 +30,10 @@ export const QUOTA = formSetting({
   form: QUOTA_FORM,
   describe(root) {
     if (bytesOf(root) === 0) return "Off";
-    const unusedMs = 1000 * Number(textIn(root, "UnusedSeconds"));
+    const unused = Number(textIn(root, "UnusedSeconds"));
     return formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : "") +
       (drops(root) ? ", even of unsent objects" : "") +
-      (unusedMs > 0 ? `, and objects expire if unused for ${formatKeep(unusedMs)}` : "");
+      (unused > 0 ? `, and objects expire if unused for ${formatPeriod(unused)}` : "");
   },
   render: ({ document, bind }, bucket) => ({
     children: (
@@ -102,23 +102,36 @@ export const WEBSITE = formSetting({
       .join(", ") || "Off";
   },
   suggest: (root) => root.children.length === 0 ? { index: "index.html" } : {},
-  render: ({ document, bind }) => ({
-    children: document && has(document, "RedirectAllRequestsTo")
-      ? <Field label="Redirect to" {...bind("host")} hint="Leave empty to disable the website." />
-      : (
+  render: ({ document, values, bind }) => {
+    const redirects = document !== undefined && has(document, "RedirectAllRequestsTo");
+    // After a conflict, the user's input can belong to the other kind of website.
+    return {
+      children: (
         <>
-          <Field
-            label="Index document"
-            {...bind("index")}
-            hint="Leave empty to disable the website, which also removes its routing rules."
-          />
-          <Field
-            label="Error document"
-            {...bind("errorKey")}
-            placeholder="404.html"
-            hint="Served for errors, including missing pages."
-          />
+          {(redirects || values["host"]) && (
+            <Field
+              label="Redirect to"
+              {...bind("host")}
+              hint="Leave empty to disable the website."
+            />
+          )}
+          {(!redirects || values["index"] || values["errorKey"]) && (
+            <>
+              <Field
+                label="Index document"
+                {...bind("index")}
+                hint="Leave empty to disable the website, which also removes its routing rules."
+              />
+              <Field
+                label="Error document"
+                {...bind("errorKey")}
+                placeholder="404.html"
+                hint="Served for errors, including missing pages."
+              />
+            </>
+          )}
         </>
       ),
-  }),
+    };
+  },
 });
