@@ -1,23 +1,16 @@
 /** Finds the next step of a chain of symbolic links. `FileTree` knows only where a chain ends. */
 
 import { posix } from "node:path";
-import { DiskStalled } from "../../base/disk/disk_channel.ts";
-import { unlessUnreadable } from "../../base/disk/files.ts";
+import { unlessUnavailable } from "../../base/disk/files.ts";
 import { glance } from "../../base/disk/lookups.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToPath, pathToKey } from "./key_path.ts";
 
-/** Implements `FolderTree.findNextLink`. */
+/** Implements `FolderTree.findNextLink`. A failing disk must not fail the listing that asks. */
 export async function findNextLink(tree: FileTree, link: KeyAddress): Promise<string | undefined> {
-  try {
-    return await glance(() => unlessUnreadable(() => readNextLink(tree, link)));
-  } catch (error) {
-    // A listing must still show the catalog's keys.
-    if (error instanceof DiskStalled) return undefined;
-    throw error;
-  }
+  return await glance(() => unlessUnavailable(() => readNextLink(tree, link)));
 }
 
 function readNextLink(tree: FileTree, { bucket, key }: KeyAddress): string | undefined {
