@@ -46,8 +46,8 @@ export interface FolderTree {
   findPath(target: KeyAddress): Promise<string | undefined>;
   /** Returns the earlier date that a version's file has kept, or else the time of its write. */
   findMtime(info: ObjectInfo): number;
-  /** Returns the key of the symbolic link to which a link points, if it points to another one. */
-  findNextLink(target: KeyAddress): Promise<string | undefined>;
+  /** Returns the keys of the other symbolic links through which a link leads to its target. */
+  listInnerLinks(link: KeyAddress): Promise<readonly string[]>;
   /** Returns the hash of the file that was last removed by hand, if that was after `afterMs`. */
   findRemovedEtag(target: KeyAddress, afterMs: number): string | undefined;
   /** Returns whether the key seems to have a current object. A failed lookup also gives false. */

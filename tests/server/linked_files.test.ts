@@ -56,19 +56,20 @@ Deno.test("a symbolic link in a member's folder", {
   await t.step("is listed without the name of a denied target", async () => {
     const targetOf = async (client, name) => {
       const query = `list-type=2&x-zs3-file-time=true&prefix=ann/${name}`;
-      return /<Symlink>(.*?)</.exec((await client.must("GET", `/home?${query}`)).text)[1];
+      const { text } = await client.must("GET", `/home?${query}`);
+      return Array.from(text.matchAll(/<Symlink>(.*?)</g), ([, key]) => key).join();
     };
     assertEquals(await targetOf(ann, "small"), "");
     assertEquals(await targetOf(ann, "alias"), "ann/own");
     assertEquals(await targetOf(server, "small"), "bob/small");
     assertEquals(await targetOf(ann, "chained"), "");
-    assertEquals(await targetOf(server, "chained"), "ann/small");
+    assertEquals(await targetOf(server, "chained"), "ann/small,bob/small");
     // This link leads to ann's own file, but through a name that she may not know.
     Deno.symlinkSync("../ann/own", `${root}/bob/detour`);
     Deno.symlinkSync("../bob/detour", `${root}/ann/detour`);
     await ann.must("HEAD", "/home/ann/detour");
     assertEquals(await targetOf(ann, "detour"), "ann/own");
-    assertEquals(await targetOf(server, "detour"), "bob/detour");
+    assertEquals(await targetOf(server, "detour"), "bob/detour,ann/own");
   });
 
   await t.step("needs permission for its target in every kind of read", async () => {

@@ -33,7 +33,7 @@ import type { FileStoreContext } from "./file_store_context.ts";
 import { linkBlob } from "./restored_blob.ts";
 import type { BucketRoot } from "../files/bucket_places.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "../files/key_path.ts";
-import { findNextLink } from "../files/next_link.ts";
+import { listInnerLinks } from "../files/link_chain.ts";
 import { isProtected } from "../files/protected_files.ts";
 import { BUCKET_TEMP } from "../files/temp_files.ts";
 import {
@@ -96,7 +96,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       const [modified, mtime = Infinity] = timesOf(row).times ?? [];
       return modified === modifiedMs ? Math.min(mtime, modifiedMs) : modifiedMs;
     },
-    findNextLink: (link) => findNextLink(tree, link),
+    listInnerLinks: (link) => listInnerLinks(tree, link),
     findRemovedEtag({ bucket, key }, afterMs) {
       const row = context.catalog.read.removals.findByHand(bucket, key);
       return row && row.since >= afterMs ? row.etag ?? undefined : undefined;

@@ -6,7 +6,7 @@ import type { ListPage, ListPosition, ObjectInfo } from "../../../store/object_s
 import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
 import { type FileTimeOf, findFileTimes } from "../file_times.ts";
-import { concealLinks, findNextLinks } from "./listed_links.ts";
+import { concealLinks, findLinkChains } from "./listed_links.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
@@ -17,7 +17,7 @@ import { ListTerms } from "./list_terms.ts";
 /** The facts that a listing with `x-zs3-file-time` adds. */
 interface FileFacts {
   readonly fileTimeOf: FileTimeOf;
-  readonly nextLinks: ReadonlyMap<string, string>;
+  readonly chains: ReadonlyMap<string, readonly string[]>;
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjects.html */
@@ -65,7 +65,7 @@ export const listObjectsV2: BucketHandler = async (call) => {
     NextContinuationToken: page.next && formatToken(page.next),
   };
   const fileTimeOf = findFileTimes(call);
-  const files = fileTimeOf && { fileTimeOf, nextLinks: await findNextLinks(call, shown) };
+  const files = fileTimeOf && { fileTimeOf, chains: await findLinkChains(call, shown) };
   const entries = entryElements(shown, terms, ownerOf, metadata, files);
   return xmlReply(xmlDocument("ListBucketResult", head, entries));
 };
@@ -103,8 +103,8 @@ function entryElements(
 }
 
 function fileElement(object: ObjectInfo, terms: ListTerms, files: FileFacts): string {
-  const target = files.nextLinks.get(object.key) ?? object.meta.linkTarget;
-  if (target !== undefined) return `<Symlink>${text(terms.name(target))}</Symlink>`;
+  const chain = files.chains.get(object.key);
+  if (chain) return chain.map((key) => `<Symlink>${text(terms.name(key))}</Symlink>`).join("");
   const mtimeMs = files.fileTimeOf(object);
   return mtimeMs === undefined ? "" : `<FileTime>${formatXmlDate(mtimeMs)}</FileTime>`;
 }

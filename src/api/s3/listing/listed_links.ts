@@ -35,26 +35,30 @@ export async function concealLinks<Entry extends ListEntry | VersionEntry>(
 }
 
 /**
- * Takes the result of `concealLinks`. Maps the key of each link that points to another link to the
- * key of that one, if the caller may read it.
+ * Takes the result of `concealLinks`. Maps the key of each link to the keys that it leads through
+ * and that the caller may read, with its target last.
  */
-export async function findNextLinks(
+export async function findLinkChains(
   call: AuthorizationContext,
   entries: readonly ListEntry[],
-): Promise<ReadonlyMap<string, string>> {
+): Promise<ReadonlyMap<string, readonly string[]>> {
   const { store } = call.services;
   const tree = store instanceof Store ? store.index.tree : undefined;
-  const nextLinks = new Map<string, string>();
+  const chains = new Map<string, readonly string[]>();
   const turn = new TimeSlice();
   for (const entry of entries) {
-    if (entry.kind !== "object" || !entry.object.meta.linkTarget) continue;
+    if (entry.kind !== "object") continue;
+    const { bucket, key: link, meta: { linkTarget } } = entry.object;
+    if (linkTarget === undefined) continue;
     if (turn.isOver) await turn.rest();
-    const key = await tree?.findNextLink(entry.object);
-    if (key === undefined) continue;
-    const reading = authorizeRead(asOneGet(call, turn), { bucket: entry.object.bucket, key });
-    if (await isPermitted(reading)) nextLinks.set(entry.object.key, key);
+    const inner = linkTarget === "" ? [] : await tree?.listInnerLinks(entry.object) ?? [];
+    const shown: string[] = [];
+    for (const key of inner) {
+      if (await isPermitted(authorizeRead(asOneGet(call, turn), { bucket, key }))) shown.push(key);
+    }
+    chains.set(link, [...shown, linkTarget]);
   }
-  return nextLinks;
+  return chains;
 }
 
 /** Gives a decision the step budget of one GET, for which it stands. */

@@ -3,7 +3,7 @@
 import { readVersioning } from "./bucket_settings.ts";
 import { client, pathOf, type RequestHeaders, type RequestOptions } from "./client.ts";
 import { hasCode } from "./server_error.ts";
-import { childOf, childrenOf, element, leaf, textOf } from "./xml.ts";
+import { childrenOf, element, leaf, textOf } from "./xml.ts";
 
 /** An entry in a listing: a folder or an object. */
 export interface Entry extends VersionId {
@@ -15,10 +15,10 @@ export interface Entry extends VersionId {
   /** The earlier date that the object's file has kept through an upload, a copy or a restore. */
   readonly fileDate?: Date | undefined;
   /**
-   * The key that a symbolic link points to, or "" if the user may not know it. Only a listing with
-   * `needsFileDates` has it.
+   * The keys through which a symbolic link leads, with its target last. A target that the user may
+   * not read is "". Only a listing with `needsFileDates` has any.
    */
-  readonly linkTarget?: string | undefined;
+  readonly linkChain?: readonly string[];
   /** The ETag, which a state in a copy lacks. */
   readonly etag?: string;
   /** The object as S3 lists it, if this entry comes from a history. */
@@ -142,13 +142,13 @@ export function folderOf(key: string): string {
   return key.slice(0, key.lastIndexOf("/") + 1);
 }
 
-/** Returns the `linkTarget` of an entry's present object. */
-export function findLinkTarget(entry: Entry): string | undefined {
-  return (entry.present ?? entry).linkTarget;
+/** Returns the `linkChain` of an entry's present object. */
+export function linkChainOf(entry: Entry): readonly string[] {
+  return (entry.present ?? entry).linkChain ?? [];
 }
 
 export function isLink(entry: Entry): boolean {
-  return findLinkTarget(entry) !== undefined;
+  return linkChainOf(entry).length > 0;
 }
 
 /** Returns the date by which an entry is shown and sorted. */
@@ -169,7 +169,7 @@ function versionOf(element: Element): Version {
     etag: textOf(element, "ETag").replaceAll('"', ""),
     modified: new Date(textOf(element, "LastModified")),
     fileDate: fileTime === "" ? undefined : new Date(fileTime),
-    linkTarget: childOf(element, "Symlink") && decodeURIComponent(textOf(element, "Symlink")),
+    linkChain: childrenOf(element, "Symlink").map((it) => decodeURIComponent(it.textContent)),
     isDeleted: element.localName === "DeleteMarker",
   };
 }

@@ -3,39 +3,28 @@
  * copied while its target is still in place, because a dangling link is not an object.
  */
 
-import { type Entry, findLinkTarget } from "../../api/objects.ts";
+import { type Entry, linkChainOf } from "../../api/objects.ts";
 
 /**
- * Returns the links among `objects` whose targets are among them too, unless a rename keeps them
- * intact. That needs one of the `folders` to contain both ends, and both new names to be free.
+ * Returns the links among `objects` that lead to or through another of them, unless a rename keeps
+ * them intact. That needs one of the `folders` to contain both, and both new names to be free.
  *
- * A link can point to another link, so the result has stages. No link points to an earlier stage.
+ * The result has stages, with the longest chains first, so that no link outlasts an inner one.
  */
 export function findSeparatedLinks(
   objects: readonly Entry[],
   folders: readonly string[] = [],
   isBlocked: (key: string) => boolean = () => false,
 ): readonly (readonly Entry[])[] {
-  const linksTo = Map.groupBy(objects, findLinkTarget);
-  const staysWith = (link: string, target: string): boolean =>
-    folders.some((folder) => link.startsWith(folder) && target.startsWith(folder)) &&
-    !isBlocked(link) && !isBlocked(target);
-  const separated = new Set(
-    objects.flatMap(({ key }) => linksTo.get(key)?.filter((it) => !staysWith(it.key, key)) ?? []),
+  const keys = new Set(objects.map(({ key }) => key));
+  const staysWith = (link: string, step: string): boolean =>
+    folders.some((folder) => link.startsWith(folder) && step.startsWith(folder)) &&
+    !isBlocked(link) && !isBlocked(step);
+  const separated = objects.filter((link) =>
+    linkChainOf(link).some((step) => keys.has(step) && !staysWith(link.key, step))
   );
-  // A set's loop also visits the additions, so this follows chains of any length.
-  for (const { key } of separated) linksTo.get(key)?.forEach((link) => separated.add(link));
-  const stages: Entry[][] = [];
-  while (separated.size > 0) {
-    const free = [...separated].filter(({ key }) =>
-      !linksTo.get(key)?.some((it) => separated.has(it))
-    );
-    // A listing is no snapshot, so links that change during it can seem to form a cycle.
-    const stage = free.length > 0 ? free : [...separated];
-    stage.forEach((link) => separated.delete(link));
-    stages.push(stage);
-  }
-  return stages;
+  return [...Map.groupBy(separated, (link) => linkChainOf(link).length)]
+    .sort(([a], [b]) => b - a).map(([, stage]) => stage);
 }
 
 /** Returns whether a key collides with one of `taken`. On disk, a file also blocks a folder. */
