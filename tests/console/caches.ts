@@ -66,7 +66,7 @@ export async function manageCaches(t: Deno.TestContext): Promise<void> {
       "Hit rate 75% 3 hits, 1 miss 1 refused request: check the tokens",
       "Served 750 KB",
       "Fill 24% 250 KB of 1.0 MB",
-      "Evictions 0 0 bytes 0 expired after 14 d unused",
+      "Evictions 0 0 bytes 0 expired after 14 days unused",
       "Age at eviction No evictions",
     ]);
     const [reader, writer] = await read(".access-keys tbody tr");

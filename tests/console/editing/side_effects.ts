@@ -185,6 +185,28 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(namesIn(folder), ["b", "deep", "x"]);
   });
 
+  await step("links keep their content if they lead through unselected ones", async () => {
+    const folder = `${dataDir}/detours`;
+    await server.must("PUT", "/detours");
+    await server.must("PUT", "/detours/deep/a", "a");
+    Deno.writeTextFileSync(`${folder}/file`, "content");
+    Deno.mkdirSync(`${folder}/v1`);
+    const outer = ["z1", "z2", "z3", "z4", "z5", "z6"];
+    const links = { "v1/a": "../file", current: "v1", stays: "file", b: "stays", c: "b" };
+    for (const [name, to] of Object.entries(links)) Deno.symlinkSync(to, `${folder}/${name}`);
+    for (const name of outer) Deno.symlinkSync("current/a", `${folder}/${name}`);
+    await user.open("objects/detours/", "z6");
+    for (const name of ["file", "v1/", "b", "c", ...outer]) await user.select(name);
+    await press("Move", "deep/");
+    await sees("detours/deep/");
+    await press("Move", "Continue");
+    await sees("10 objects moved");
+    for (const name of ["v1/a", "b", "c", ...outer]) {
+      assertEquals(await user.read(`/detours/deep/${name}`), "content");
+    }
+    assertEquals(namesIn(folder), ["current", "deep", "stays"]);
+  });
+
   await step("a merge does not lead a link to the destination's file", async () => {
     await server.must("PUT", "/renaming/other/photo", "theirs");
     await rename("tour/", "other");
@@ -396,6 +418,42 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(await user.valueOf("Period"), "7");
     await press("Save");
     await sees("7 years (governance)");
+  });
+
+  await step("a retention that is switched on and off is no input", async () => {
+    const setLock = (rule) =>
+      server.must(
+        "PUT",
+        "/onhold?object-lock",
+        `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`,
+      );
+    await setLock("");
+    await user.open("settings/onhold", "no default retention");
+    await press("ChangeObject lock");
+    await fill("New versions", "GOVERNANCE");
+    await user.valueOf("Period");
+    await fill("New versions", "");
+    await setLock(
+      "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Years>7</Years></DefaultRetention></Rule>",
+    );
+    await press("Save");
+    await sees(STALE);
+    await press("Save");
+    await seesDialogs(0);
+    await user.has("/onhold?object-lock", "COMPLIANCE", "<Years>7<");
+  });
+
+  await step("a size limit without eviction says that cache tokens stop working", async () => {
+    const quota =
+      "<Quota><StorageQuota>1000000000</StorageQuota><WhenFull>evict</WhenFull></Quota>";
+    await server.must("PUT", "/tokens");
+    await server.must("PUT", "/tokens?quota", quota);
+    await user.open("settings/tokens", "with eviction");
+    await press("ChangeSize limit");
+    await user.valueOf("GB");
+    assertNotMatch(await user.text(), /cache tokens/);
+    await fill("When the bucket is full", "refuse");
+    await sees("cache tokens stop working");
   });
 
   await step("a website's input stays visible after a change of its kind", async () => {

@@ -20,7 +20,7 @@ export const VERSIONING_FORM = formOf<Tree>({
   },
 });
 
-/** A default retention as it is typed. Without a mode, its period is kept but not saved. */
+/** A default retention as it is typed. Without a mode, there is none. */
 export type Retention = Readonly<Record<"mode" | "period" | "unit", string>>;
 
 export const LOCK_FORM = formOf<Tree>({
@@ -30,8 +30,7 @@ export const LOCK_FORM = formOf<Tree>({
     get(tree) {
       const unit = has(tree, `${RETENTION}/Years`) ? "Years" : "Days";
       const period = textIn(tree, `${RETENTION}/${unit}`);
-      const mode = textIn(tree, `${RETENTION}/Mode`);
-      return mode && formatRetention({ mode, period, unit });
+      return formatRetention({ mode: textIn(tree, `${RETENTION}/Mode`), period, unit });
     },
     set(tree, value) {
       const { mode, period, unit } = parseRetention(value);
@@ -47,7 +46,7 @@ export const LOCK_FORM = formOf<Tree>({
 });
 
 export function formatRetention({ mode, period, unit }: Retention): string {
-  return `${mode} ${period} ${unit}`;
+  return mode && `${mode} ${period} ${unit}`;
 }
 
 export function parseRetention(value = ""): Retention {

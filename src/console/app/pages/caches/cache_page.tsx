@@ -8,7 +8,13 @@ import { SERVER } from "../../api/server.ts";
 import { Command } from "../../parts/command.tsx";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
-import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
+import {
+  counted,
+  formatBytes,
+  formatCount,
+  formatPeriod,
+  formatSeconds,
+} from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
@@ -81,7 +87,7 @@ function Figures({ cache }: { readonly cache: CacheStats }) {
       >
         {unusedSeconds !== null && (
           <dd class="hint">
-            {formatCount(cache.expirations)} expired after {formatSeconds(unusedSeconds)} unused
+            {formatCount(cache.expirations)} expired after {formatPeriod(unusedSeconds)} unused
           </dd>
         )}
       </Figure>

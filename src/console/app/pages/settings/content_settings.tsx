@@ -35,11 +35,17 @@ export const QUOTA = formSetting({
       (drops(root) ? ", even of unsent objects" : "") +
       (unused > 0 ? `, and objects expire if unused for ${formatPeriod(unused)}` : "");
   },
-  render: ({ document, bind }, bucket) => ({
+  render: ({ document, values, bind }, bucket) => ({
     children: (
       <>
         <Field label="GB" {...bind("gigabytes")} hint="Leave empty for no limit." />
         <Choice label="When the bucket is full" {...bind("whenFull")} options={WHEN_FULL} />
+        {document && evicts(document) &&
+          (values["whenFull"] === "refuse" || !Number(values["gigabytes"])) && (
+          <p class="warning">
+            Without eviction, the bucket is no build cache, and cache tokens stop working.
+          </p>
+        )}
       </>
     ),
     ask(edited, { onClose, onConfirm }) {

@@ -1,5 +1,6 @@
 /** The settings for versioning and Object Lock. */
 
+import { useRef } from "preact/hooks";
 import {
   formatRetention,
   LOCK_FORM,
@@ -85,7 +86,10 @@ export const LOCK = formSetting({
 function RetentionFields(
   { value, onChange }: { value: string; onChange: (value: string) => void },
 ) {
-  const retention = parseRetention(value);
+  // The last period returns if the user switches the retention off and on again.
+  const last = useRef(value);
+  last.current = value || last.current;
+  const retention = { ...parseRetention(last.current), ...(value === "" && { mode: "" }) };
   const bind = (name: keyof Retention) => ({
     value: retention[name],
     onChange: (part: string) => onChange(formatRetention({ ...retention, [name]: part })),
