@@ -159,7 +159,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("chained/deep/");
     await press("Move");
-    await sees("That applies to l6, l5, l4 and 4 more.");
+    await sees("That can apply to l6, l5, l4 and 4 more.");
     await press("Continue");
     await sees("8 objects moved");
     for (const name of links) assertEquals(await user.read(`/chained/deep/${name}`), "content");
@@ -176,7 +176,9 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
       Deno.symlinkSync(to, `${folder}/a/${name}`);
     }
     await rename("a/", "b", "chained");
-    await sees("That applies to a/m, a/n.");
+    await sees("That can apply to a/m, a/n.");
+    await press("Continue");
+    await sees("That can apply to a/l.");
     await press("Continue", "Keep both");
     await sees("4 objects renamed");
     const names = ["l", "l%20(2)", "m", "n", "t"];
@@ -207,10 +209,33 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(namesIn(folder), ["current", "deep", "stays"]);
   });
 
+  await step("an answer covers only the links that its question has named", async () => {
+    const folder = `${dataDir}/answers`;
+    await server.must("PUT", "/answers");
+    await server.must("PUT", "/answers/deep/a", "a");
+    Deno.mkdirSync(`${folder}/f`);
+    for (const name of ["pay", "t", "f/1"]) Deno.writeTextFileSync(`${folder}/${name}`, name);
+    const links = { l: "t", own: "pay", "f/up": "../pay" };
+    for (const [name, to] of Object.entries(links)) Deno.symlinkSync(to, `${folder}/${name}`);
+    await user.open("objects/answers/", "own");
+    for (const name of ["f/", "l", "own", "t"]) await user.select(name);
+    await press("Move", "deep/");
+    await sees("answers/deep/");
+    await press("Move");
+    await sees("That can apply to l.");
+    await press("Continue");
+    await sees("That can apply to f/up, own. A new folder for f/ gets the default mode");
+    await press("Cancel");
+    await sees("4 objects stayed in place.");
+    for (const name of ["own", "f/up", "f/1"]) {
+      assertEquals((await server.send("HEAD", `/answers/deep/${name}`)).status, 404);
+    }
+  });
+
   await step("a merge does not lead a link to the destination's file", async () => {
     await server.must("PUT", "/renaming/other/photo", "theirs");
     await rename("tour/", "other");
-    await sees("That applies to tour/cover.");
+    await sees("That can apply to tour/cover.");
     await press("Continue", "Keep both");
     await sees("5 objects renamed");
     assertEquals(Deno.readLinkSync(`${dataDir}/renaming/other/current`), "v1");
@@ -228,7 +253,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await rename("mixed/", "sorted");
     await sees(LINK);
     await press("Cancel");
-    await sees("It stays a link.");
+    await sees("2 objects stayed in place.");
     assertEquals(await user.read("/renaming/mixed/cover"), "a");
     await press("Rename", "Continue");
     await sees("2 objects renamed");

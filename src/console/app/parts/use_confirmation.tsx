@@ -59,11 +59,8 @@ export function useVersionGuard(bucket: string) {
 }
 
 /** Returns a function for concurrent tasks that shows each warning once, and one at a time. */
-export function askingOnce(
-  confirm: (warnings: readonly string[]) => Promise<boolean>,
-  accepted: readonly string[] = [],
-) {
-  const answers = new Map(accepted.map((warning) => [warning, Promise.resolve(true)]));
+export function askingOnce(confirm: (warnings: readonly string[]) => Promise<boolean>) {
+  const answers = new Map<string, Promise<boolean>>();
   return (warning: string): Promise<boolean> => {
     const answer = answers.get(warning) ??
       Promise.all(answers.values()).then(() => confirm([warning]));

@@ -9,19 +9,22 @@ import {
   renameObject,
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
-import {
-  findLinkWarnings,
-  grantHeaders,
-  LINK_COPIED,
-  lockHeaders,
-} from "../../api/object_details.ts";
-import type { Entry } from "../../api/objects.ts";
+import { findLinkWarnings, grantHeaders, lockHeaders } from "../../api/object_details.ts";
+import { type Entry, folderOf, isLink } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import { withPublicFolder } from "../../forms/public_folders.ts";
+import { counted } from "../../parts/format.ts";
 import type { Task } from "../../parts/progress.tsx";
 import { acceptsAll, askingOnce } from "../../parts/use_confirmation.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
-import { type CopyPlan, type CopySurvey, isRename, surveyCopy, targetOf } from "./copy_survey.ts";
+import {
+  type CopyPlan,
+  type CopySurvey,
+  describeLinks,
+  isRename,
+  surveyCopy,
+  targetOf,
+} from "./copy_survey.ts";
 import { findSeparatedLinks } from "./moved_links.ts";
 import { foldersOf, forEachObject, listSelection, type Selection } from "./selection.ts";
 
@@ -39,8 +42,10 @@ interface CopyBatch extends Batch {
 interface Transfer {
   readonly selection: Selection;
   readonly plan: CopyPlan;
-  readonly task: Task;
+  readonly task: CopyTask;
   readonly batch: CopyBatch;
+  /** The keys of the links that the user has agreed to replace with copies. */
+  readonly approvedLinks: Set<string>;
   /** The keys that the user has chosen to skip. */
   readonly skipped: Set<string>;
 }
@@ -65,16 +70,16 @@ export async function copySelection(
 ): Promise<Readonly<{ written: number; skipped: number }>> {
   pathOf(plan.bucket, plan.to); // Throws for a name that a URL cannot express.
   const objects = await listSelection(selection, task);
-  let survey: CopySurvey = { warnings: [], vacated: [], separatedLinks: [] };
+  let survey: CopySurvey = { warnings: [], vacated: [], namedLinks: [], separatedLinks: [] };
   const findWarnings = async () => {
     survey = await surveyCopy(selection, objects, plan, task.signal);
     return survey.warnings;
   };
   if (!await acceptsAll(task.confirm, findWarnings)) throw new Error(`Nothing was ${plan.verb}.`);
-  const { warnings, vacated, separatedLinks } = survey;
-  const batch = { hasSeveral: objects.length > 1, accepts: askingOnce(task.confirm, warnings) };
+  const { vacated, namedLinks, separatedLinks } = survey;
+  const batch = { hasSeveral: objects.length > 1, accepts: askingOnce(task.confirm) };
   const skipped = new Set<string>();
-  const transfer = { selection, plan, task, batch, skipped };
+  const transfer = { selection, plan, task, batch, approvedLinks: new Set(namedLinks), skipped };
   try {
     const copied = await replaceLinks(separatedLinks, transfer);
     if (isRename(selection, plan)) await renameRest(copied, transfer);
@@ -101,6 +106,7 @@ async function renameRest(copied: ReadonlySet<string>, transfer: Transfer): Prom
   );
   const rest = (await listSelection({ ...selection, entries }, task))
     .filter(({ key }) => !copied.has(key));
+  await approveLinks(rest, refused, transfer);
   const links = await replaceLinks(findSeparatedLinks(rest), transfer);
   await copyAll(rest.filter(({ key }) => !links.has(key)), transfer);
   // This moves the empty subfolders and removes the old folders, now that their objects are gone.
@@ -134,6 +140,24 @@ async function renameFolders(
   return { merged, refused };
 }
 
+/**
+ * Asks about the further links that move by themselves to another folder, because the server may
+ * refuse to rename any of them. Throws if the user declines.
+ */
+async function approveLinks(
+  objects: readonly Entry[],
+  refusedFolders: readonly string[],
+  { plan, task, approvedLinks }: Transfer,
+): Promise<void> {
+  const keys = objects.filter(isLink).map(({ key }) => key)
+    .filter((key) => !approvedLinks.has(key) && folderOf(targetOf(plan, key)) !== folderOf(key));
+  if (keys.length === 0) return;
+  if (!await task.confirm(describeLinks(keys, refusedFolders))) {
+    throw new Error(`${counted(objects.length, "object")} stayed in place.`);
+  }
+  for (const key of keys) approvedLinks.add(key);
+}
+
 /** Moves links as copies of their targets, stage by stage. Returns their keys. */
 async function replaceLinks(
   stages: readonly (readonly Entry[])[],
@@ -154,7 +178,7 @@ function copyAll(objects: readonly Entry[], transfer: Transfer, mustCopy = false
 /** Copies or moves one object. Returns false if the user skips it. */
 async function copyOne(
   from: { readonly bucket: string; readonly key: string },
-  { plan, batch, task: { signal } }: Transfer,
+  { plan, batch, approvedLinks, task: { signal } }: Transfer,
   mustCopy: boolean,
 ): Promise<boolean> {
   const { bucket, verb } = plan;
@@ -180,7 +204,9 @@ async function copyOne(
     const source = copied ??= await openSource(from.bucket, from);
     const isLocked = Object.keys(lockHeaders(source.headers)).length > 0;
     if (isMove && isLocked) await ask(LOCK_LEFT, "It stays where it is, with its lock.");
-    if (findLinkWarnings(source.headers).length > 0) await ask(LINK_COPIED, "It stays a link.");
+    if (findLinkWarnings(source.headers).length > 0 && !approvedLinks.has(from.key)) {
+      await ask(describeLinks([from.key]).join(" "), "It stays a link.");
+    }
     const grants = keepsAcl ? await grantHeaders(bucket, from.key) : {};
     if (!grants && isFile) await ask(ACL_RESET, "It stays where it is, with its ACL.");
     try {

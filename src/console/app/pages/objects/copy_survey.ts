@@ -25,6 +25,8 @@ export interface CopySurvey {
   readonly warnings: readonly string[];
   /** The prefixes of the source's folders whose public statements a move removes. */
   readonly vacated: readonly string[];
+  /** The keys of the links that the warnings name. */
+  readonly namedLinks: readonly string[];
   /** The links that must be copied before anything else moves, in stages. */
   readonly separatedLinks: readonly (readonly Entry[])[];
 }
@@ -69,14 +71,15 @@ export async function surveyCopy(
   const separatedLinks = isMove
     ? findSeparatedLinks(objects, renames ? folders : [], collidesWith(taken))
     : [];
+  const namedLinks = (renames ? separatedLinks.flat() : links).map(({ key }) => key);
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
     ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
     ...merged.length > 0 ? [describeMerge(merged, plan)] : [],
     ...isMove ? await findVersionLoss(bucket, sources.keys) ?? [] : [],
-    ...describeLinks(renames ? separatedLinks.flat() : links, renames ? folders : []),
+    ...describeLinks(namedLinks, renames ? folders : []),
   ];
-  return { warnings, vacated, separatedLinks };
+  return { warnings, vacated, namedLinks, separatedLinks };
 }
 
 /** Throws if the source and the destination overlap. */
@@ -129,13 +132,12 @@ async function listTaken(
   return taken;
 }
 
-/** Names the links that become files, and the `folders` that their copies create again. */
-function describeLinks(links: readonly Entry[], folders: readonly string[]): readonly string[] {
-  if (links.length === 0) return [];
-  const keys = links.map(({ key }) => key);
+/** Warns of the links with these keys, and names the `folders` that their copies create again. */
+export function describeLinks(keys: readonly string[], folders: readonly string[] = []): string[] {
+  if (keys.length === 0) return [];
   const around = folders.filter((folder) => keys.some((key) => key.startsWith(folder)));
   const modes = ` A new folder for ${listNames(around)} gets the default mode and group on disk.`;
-  return [LINK_COPIED, `That applies to ${listNames(keys)}.${around.length > 0 ? modes : ""}`];
+  return [LINK_COPIED, `That can apply to ${listNames(keys)}.${around.length > 0 ? modes : ""}`];
 }
 
 function describeMerge(folders: readonly string[], plan: CopyPlan): string {

@@ -41,7 +41,7 @@ export const QUOTA = formSetting({
         <Field label="GB" {...bind("gigabytes")} hint="Leave empty for no limit." />
         <Choice label="When the bucket is full" {...bind("whenFull")} options={WHEN_FULL} />
         {document && evicts(document) &&
-          (values["whenFull"] === "refuse" || !Number(values["gigabytes"])) && (
+          (values["whenFull"] === "refuse" || Number(values["gigabytes"]) === 0) && (
           <p class="warning">
             Without eviction, the bucket is no build cache, and cache tokens stop working.
           </p>

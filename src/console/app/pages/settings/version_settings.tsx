@@ -1,6 +1,5 @@
 /** The settings for versioning and Object Lock. */
 
-import { useRef } from "preact/hooks";
 import {
   formatRetention,
   LOCK_FORM,
@@ -77,19 +76,24 @@ export const LOCK = formSetting({
             Object lock cannot be turned off again. It requires versioning, so enable that first.
           </p>
         )}
-        <RetentionFields {...bind("retention")} />
+        <RetentionFields
+          {...bind("retention")}
+          stored={document && LOCK_FORM.read(document)["retention"]}
+        />
       </>
     ),
   }),
 });
 
-function RetentionFields(
-  { value, onChange }: { value: string; onChange: (value: string) => void },
-) {
-  // The last period returns if the user switches the retention off and on again.
-  const last = useRef(value);
-  last.current = value || last.current;
-  const retention = { ...parseRetention(last.current), ...(value === "" && { mode: "" }) };
+interface RetentionProps {
+  readonly value: string;
+  /** The server's value, whose period returns if the user switches the retention off and on. */
+  readonly stored: string | undefined;
+  readonly onChange: (value: string) => void;
+}
+
+function RetentionFields({ value, stored, onChange }: RetentionProps) {
+  const retention = value === "" ? { ...parseRetention(stored), mode: "" } : parseRetention(value);
   const bind = (name: keyof Retention) => ({
     value: retention[name],
     onChange: (part: string) => onChange(formatRetention({ ...retention, [name]: part })),
