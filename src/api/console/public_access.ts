@@ -44,6 +44,8 @@ export interface PublicGrant {
   readonly outcome: "allowed" | "conditional" | "blocked" | "refused";
   /** The setting that grants the action. "server" is a server that requires no credentials. */
   readonly source: "policy" | "bucketAcl" | "objectAcl" | "server";
+  /** Whether the grant is the ACL of a noncurrent version, and not that of the current one. */
+  readonly isNoncurrent?: true;
 }
 
 export interface PublicAccessReport {
@@ -382,7 +384,8 @@ async function listObjectGrants(
         if (found.source !== "objectAcl" || found.outcome === "refused") continue;
         // One blocked ACL tells the user enough, and must not end the search for one in force.
         if (found.outcome === "blocked" && grants.length > 0) continue;
-        grants.push({ action, pattern: key, ...found });
+        const isNoncurrent = versions[0]?.kind !== "object" || versions[0].object !== object;
+        grants.push({ action, pattern: key, ...found, ...(isNoncurrent && { isNoncurrent }) });
       }
     }
   }

@@ -76,7 +76,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move");
-    await sees(LINK);
+    await sees("A symbolic link can become a copy of the file that it points to");
     await press("Cancel");
     await sees("Nothing was moved.");
     for (const [name, key] of links) assertEquals(await user.read(`/moving/${name}`), key);
@@ -159,7 +159,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("chained/deep/");
     await press("Move");
-    await sees("That can apply to l6, l5, l4 and 4 more.");
+    await sees("points to: l6, l5, l4 and 4 more.");
     await press("Continue");
     await sees("8 objects moved");
     for (const name of links) assertEquals(await user.read(`/chained/deep/${name}`), "content");
@@ -176,9 +176,9 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
       Deno.symlinkSync(to, `${folder}/a/${name}`);
     }
     await rename("a/", "b", "chained");
-    await sees("That can apply to a/m, a/n.");
+    await sees("points to: a/m, a/n.");
     await press("Continue");
-    await sees("That can apply to a/l.");
+    await sees("points to: a/l.");
     await press("Continue", "Keep both");
     await sees("4 objects renamed");
     const names = ["l", "l%20(2)", "m", "n", "t"];
@@ -222,9 +222,10 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await press("Move", "deep/");
     await sees("answers/deep/");
     await press("Move");
-    await sees("That can apply to l.");
+    await sees("points to: l, own.");
     await press("Continue");
-    await sees("That can apply to f/up, own. A new folder for f/ gets the default mode");
+    await sees("points to: f/up.");
+    await sees("A new folder for f/ gets the default mode");
     await press("Cancel");
     await sees("4 objects stayed in place.");
     for (const name of ["own", "f/up", "f/1"]) {
@@ -235,7 +236,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
   await step("a merge does not lead a link to the destination's file", async () => {
     await server.must("PUT", "/renaming/other/photo", "theirs");
     await rename("tour/", "other");
-    await sees("That can apply to tour/cover.");
+    await sees("points to: tour/cover.");
     await press("Continue", "Keep both");
     await sees("5 objects renamed");
     assertEquals(Deno.readLinkSync(`${dataDir}/renaming/other/current`), "v1");
@@ -251,7 +252,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     // The server refuses to rename this folder, because the link names it.
     Deno.symlinkSync("../mixed/photo", `${folder}/mixed/cover`);
     await rename("mixed/", "sorted");
-    await sees(LINK);
+    await sees("A symbolic link can become a copy of the file that it points to");
     await press("Cancel");
     await sees("2 objects stayed in place.");
     assertEquals(await user.read("/renaming/mixed/cover"), "a");
@@ -479,6 +480,17 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertNotMatch(await user.text(), /cache tokens/);
     await fill("When the bucket is full", "refuse");
     await sees("cache tokens stop working");
+  });
+
+  await step("the public ACLs of noncurrent versions are named as such, and once", async () => {
+    await server.must("PUT", "/former");
+    await setVersioning("former", "Enabled");
+    for (const acl of ["public-read", "public-read", "private"]) {
+      await server.must("PUT", "/former/a", acl, { "x-amz-acl": acl });
+    }
+    await user.open("settings/former", "Anyone can read a noncurrent version of former/a,");
+    assertEquals((await user.text()).match(/Anyone can read/g).length, 1);
+    assertEquals(await user.anonymous("GET", "/former/a"), 403);
   });
 
   await step("a website's input stays visible after a change of its kind", async () => {

@@ -34,8 +34,7 @@ const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
 const LOCK_MODE = "x-amz-object-lock-mode";
 const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
 
-export const LINK_COPIED = "A symbolic link will become a copy of the file that it points to. " +
-  "Anyone who may read the copy's name can then read that content.";
+export const LINK_READERS = "Anyone who may read the copy's name can then read that content.";
 
 /** The properties that a copy never inherits from its source, so the request must repeat them. */
 export const NOT_INHERITED = [
@@ -114,7 +113,8 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
 
 /** Returns a warning if this version is a symbolic link, which a copy turns into a file. */
 export function findLinkWarnings(headers: Headers): readonly string[] {
-  return headers.has("x-zs3-symlink") ? [LINK_COPIED] : [];
+  const warning = "A symbolic link will become a copy of the file that it points to.";
+  return headers.has("x-zs3-symlink") ? [`${warning} ${LINK_READERS}`] : [];
 }
 
 /** Returns the headers of a retention that has not ended, and of a legal hold that is on. */

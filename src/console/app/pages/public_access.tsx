@@ -62,10 +62,12 @@ export function CurrentAccess(props: { bucket: string; prefix: string; policy: u
 }
 
 function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {
-  return grants.map(({ action, name, pattern, outcome, source, needsCredentials }) => {
+  const sentences = grants.map((grant) => {
+    const { action, name, pattern, outcome, source, needsCredentials, isNoncurrent } = grant;
     const verb = action === "other" || name ? `use s3:${name} on` : VERBS[action];
     const exact = action === "list" && !/[*?]/.test(pattern) ? " with exactly this prefix" : "";
-    const what = `${verb} ${pathOfGrant(bucket, pattern)}${exact}`;
+    const version = isNoncurrent ? "a noncurrent version of " : "";
+    const what = `${verb} ${version}${pathOfGrant(bucket, pattern)}${exact}`;
     const who = needsCredentials ? "Any signed-in user" : "Anyone";
     const by = SOURCES[source];
     return {
@@ -75,6 +77,7 @@ function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[
       refused: `The bucket policy makes an exception: anonymous clients cannot ${what}.`,
     }[outcome];
   });
+  return [...new Set(sentences)];
 }
 
 /** Shows the pattern of a folder as the folder's path. */

@@ -10,7 +10,7 @@ import {
 } from "../../api/copy.ts";
 import { bucketPolicySource } from "../../api/documents.ts";
 import { findLinkWarnings, grantHeaders, lockHeaders } from "../../api/object_details.ts";
-import { type Entry, folderOf, isLink } from "../../api/objects.ts";
+import { type Entry, isLink } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import { withPublicFolder } from "../../forms/public_folders.ts";
 import { counted } from "../../parts/format.ts";
@@ -18,6 +18,7 @@ import type { Task } from "../../parts/progress.tsx";
 import { acceptsAll, askingOnce } from "../../parts/use_confirmation.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
 import {
+  changesFolder,
   type CopyPlan,
   type CopySurvey,
   describeLinks,
@@ -141,8 +142,8 @@ async function renameFolders(
 }
 
 /**
- * Asks about the further links that move by themselves to another folder, because the server may
- * refuse to rename any of them. Throws if the user declines.
+ * Asks about the links in folders that have not moved whole, because the server may refuse to rename
+ * any of them. Throws if the user declines.
  */
 async function approveLinks(
   objects: readonly Entry[],
@@ -150,10 +151,10 @@ async function approveLinks(
   { plan, task, approvedLinks }: Transfer,
 ): Promise<void> {
   const keys = objects.filter(isLink).map(({ key }) => key)
-    .filter((key) => !approvedLinks.has(key) && folderOf(targetOf(plan, key)) !== folderOf(key));
+    .filter((key) => !approvedLinks.has(key) && changesFolder(plan, key));
   if (keys.length === 0) return;
   if (!await task.confirm(describeLinks(keys, refusedFolders))) {
-    throw new Error(`${counted(objects.length, "object")} stayed in place.`);
+    throw new Error(`${counted(objects.length, "object")} stayed in place. Any others have moved.`);
   }
   for (const key of keys) approvedLinks.add(key);
 }

@@ -2,8 +2,8 @@
 
 import { bucketPolicySource } from "../../api/documents.ts";
 import { findVersionLoss, interpretReads, readPublicAccess } from "../../api/in_force.ts";
-import { LINK_COPIED } from "../../api/object_details.ts";
-import { type Entry, isLink, listObjects } from "../../api/objects.ts";
+import { LINK_READERS } from "../../api/object_details.ts";
+import { type Entry, folderOf, isLink, listObjects } from "../../api/objects.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { findWiderPattern, listPublicFolders } from "../../forms/public_folders.ts";
 import { formatCount } from "../../parts/format.ts";
@@ -42,6 +42,10 @@ export function targetOf({ from, to }: CopyPlan, key: string): string {
   return to + key.slice(from.length);
 }
 
+export function changesFolder(plan: CopyPlan, key: string): boolean {
+  return folderOf(targetOf(plan, key)) !== folderOf(key);
+}
+
 /** Returns whether the plan is a move within one bucket, which the server may do by renaming. */
 export function isRename({ bucket }: Pick<Selection, "bucket">, plan: CopyPlan): boolean {
   return plan.verb !== "copied" && plan.bucket === bucket;
@@ -71,7 +75,11 @@ export async function surveyCopy(
   const separatedLinks = isMove
     ? findSeparatedLinks(objects, renames ? folders : [], collidesWith(taken))
     : [];
-  const namedLinks = (renames ? separatedLinks.flat() : links).map(({ key }) => key);
+  const alone = links.filter(({ key }) =>
+    changesFolder(plan, key) && !folders.some((folder) => key.startsWith(folder))
+  );
+  const doubtful = renames ? new Set([...separatedLinks.flat(), ...alone]) : links;
+  const namedLinks = Array.from(doubtful, ({ key }) => key);
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
     ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
@@ -136,8 +144,13 @@ async function listTaken(
 export function describeLinks(keys: readonly string[], folders: readonly string[] = []): string[] {
   if (keys.length === 0) return [];
   const around = folders.filter((folder) => keys.some((key) => key.startsWith(folder)));
-  const modes = ` A new folder for ${listNames(around)} gets the default mode and group on disk.`;
-  return [LINK_COPIED, `That can apply to ${listNames(keys)}.${around.length > 0 ? modes : ""}`];
+  return [
+    `A symbolic link can become a copy of the file that it points to: ${listNames(keys)}. ` +
+    LINK_READERS,
+    ...around.length > 0
+      ? [`A new folder for ${listNames(around)} gets the default mode and group on disk.`]
+      : [],
+  ];
 }
 
 function describeMerge(folders: readonly string[], plan: CopyPlan): string {
