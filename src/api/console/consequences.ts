@@ -197,7 +197,7 @@ async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Field
   return await announceEviction(asking.services, bucket, quota);
 }
 
-/** Names the keys and deletions that a target starts to copy. With an `id`, that rule is removed. */
+/** Names what a target starts to copy or delete. With an `id`, that rule is removed. */
 async function previewRuleChange(asking: Asking, { name, settings }: BucketInfo, fields: Fields) {
   const actions = ["PutReplicationConfiguration"];
   await requireAccess(asking, { need: "own", actions, bucket: name });

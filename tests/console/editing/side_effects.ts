@@ -1,6 +1,6 @@
 /** Tests that an action names what it does to links, copies and the neighbors of a folder. */
 
-import { assert, assertEquals, assertNotMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { allow, policy } from "../../support/clients/actions.ts";
 import { ROOT } from "../../support/clients/console_browsers.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
@@ -511,6 +511,24 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await sees(STALE);
     const values = [await user.valueOf("Redirect to"), await user.valueOf("Index document")];
     assertEquals(values, ["b.example", "theirs.html"]);
+  });
+
+  await step("a member is told that only the administrator restores a link", async () => {
+    const ask = async () => {
+      await user.open("objects/answers/", "own");
+      await user.select("own");
+      await press("Delete");
+      await sees("files can be restored for 30 days");
+      return await user.text();
+    };
+    assertNotMatch(await ask(), /Only the administrator/);
+    const PolicyDocument = JSON.stringify(policy(allow("s3:*")));
+    await user.iam.do("CreateUser", { UserName: "lin" });
+    await user.iam.do("PutUserPolicy", { UserName: "lin", PolicyName: "all", PolicyDocument });
+    const key = await user.iam.do("CreateAccessKey", { UserName: "lin", AccessKeyId: "lin-key" });
+    await user.signIn("lin", /<SecretAccessKey>(.*?)</.exec(key)[1]);
+    assertMatch(await ask(), /Only the administrator can restore a symbolic link/);
+    await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
   });
 
   await step("a deletion asks again if the copy that it promised cannot be checked", async () => {

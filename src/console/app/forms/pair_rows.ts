@@ -1,4 +1,4 @@
-/** The rows of an editor for names and values. A name can be empty or repeated while it is typed. */
+/** The rows of an editor for names and values. A typed name can be empty or repeated. */
 
 import { listPairs, type Values } from "./form.ts";
 
@@ -18,8 +18,8 @@ export function findRepeatedName(rows: readonly Row[], normalize: Normalize): st
 
 /**
  * Adds another client's change from `before` to `after` to the user's rows. A row that the user has
- * not edited follows the change. The other client's new value gets a row of its own, unless the user
- * has edited the value of that existing name, or has typed the same pair.
+ * not edited follows the change. The other client's new value gets a row of its own, unless the
+ * user has edited the value of that existing name, or has typed the same pair.
  */
 export function mergeRows(
   rows: readonly Row[],

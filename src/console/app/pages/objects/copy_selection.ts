@@ -142,8 +142,8 @@ async function renameFolders(
 }
 
 /**
- * Asks about the links in folders that have not moved whole, because the server may refuse to rename
- * any of them. Throws if the user declines.
+ * Asks about the links in folders that have not moved whole, because the server may refuse to
+ * rename any of them. Throws if the user declines.
  */
 async function approveLinks(
   objects: readonly Entry[],

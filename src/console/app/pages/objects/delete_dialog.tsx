@@ -17,9 +17,8 @@ import { reportDeletion } from "./undo_deletion.ts";
 
 const NAMES_MAX = 10;
 const UNCERTAIN = "Deleted files can be restored only with versioning, or from a copy.";
-const UNCONFIRMED =
-  "The server has not confirmed that a copy still keeps these files. There will " +
-  "be no Undo, and they may not be restorable.";
+const UNCONFIRMED = "The server has not confirmed that a copy still keeps these files. " +
+  "There will be no Undo, and they may not be restorable.";
 const LINKS = "Only the administrator can restore a symbolic link from a copy.";
 /** The longest time for which a slow copy delays a deletion, which then has no Undo. */
 const REACH_MS_MAX = 5_000;

@@ -43,7 +43,7 @@ export const QUOTA = formSetting({
         {document && evicts(document) &&
           (values["whenFull"] === "refuse" || Number(values["gigabytes"]) === 0) && (
           <p class="warning">
-            Without eviction, the bucket is no build cache, and cache tokens stop working.
+            A build cache needs eviction. Without it, this bucket's cache tokens stop working.
           </p>
         )}
       </>
