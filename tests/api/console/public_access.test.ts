@@ -48,7 +48,7 @@ function findGrant(grants, action, key) {
 
 Deno.test("the report on public access agrees with anonymous requests", async () => {
   const seen = new Set();
-  for (const seed of seedsToRun(firstSeeds(40))) {
+  for (const seed of seedsToRun([...firstSeeds(40), 160511744])) {
     const random = new SeededRandom(seed);
     const server = await openTestServer();
     const admin = server.as("admin");
@@ -83,6 +83,8 @@ Deno.test("the report on public access agrees with anonymous requests", async ()
         const listing = `prefix=${encodeURIComponent(key)}`;
         const method = { write: "PUT", delete: "DELETE" }[action] ?? "GET";
         const paths = action === "list" ? [`?${listing}`, `?versions&${listing}`] : [`/${key}`];
+        // A denial of GetObject does not stop a read by version id that an ACL allows.
+        if (action === "read") paths.push(`/${key}?versionId=null`);
         const replies = await Promise.all(
           paths.map((path) => server.as("anonymous")(method, `/site${path}`, { headers })),
         );
