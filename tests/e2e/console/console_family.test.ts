@@ -128,6 +128,8 @@ Deno.test("console: a family's folder", { ignore: !chromium || !mcTool }, async 
     for (const name of ["icon.bin", "photo.bin"]) await visit.toggle(`Select ${name}`);
     await visit.press("Delete");
     await files.confirm("Delete");
+    // The browser would ask before the next step reloads a page that is still deleting.
+    await files.closed();
     await until(
       () => program.stderr.includes('user=anna deleted=["icon.bin","photo.bin"]'),
       "the line in the log",
