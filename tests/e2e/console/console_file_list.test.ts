@@ -116,7 +116,8 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       assertStringIncludes(await panel(), "14 Jul 2019");
       assert(!(await panel()).includes("ETag"));
       await user.look("details");
-      await click("summary::-p-text(Technical details)");
+      // A pointer could miss, because a banner about the first copy can move the panel.
+      await page.$eval("summary::-p-text(Technical details)", (it) => it.click());
       await sees("ETag");
       await press("Escape");
     });
