@@ -6,6 +6,7 @@
  */
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { existsSync } from "node:fs";
 import puppeteer from "puppeteer-core";
 import { findViolations } from "../../console/access/axe.ts";
 import {
@@ -21,7 +22,7 @@ import { clientOf } from "../../support/copies/whole_server.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { Program } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { until } from "../../support/until.ts";
+import { until, untilFinished } from "../../support/until.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const NAMES = ["a.txt", "b.txt", "c.txt", "d.txt", "e.txt"];
@@ -178,6 +179,10 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       await user.remove();
       await sees("This folder is empty");
       await click(".notice .undo");
+      // This takes minutes for 20,000 files. Counting all of them at each poll would slow it down.
+      const samples = many.filter((_, at) => at % 100 === 0);
+      const countBack = () => samples.filter((it) => existsSync(`${folder}/${it}`)).length;
+      await untilFinished(() => countBack() === samples.length, countBack, "the next files");
       await sees(`${count} files restored`);
       assertEquals(Deno.readDirSync(`${folder}/many`).toArray().length, total);
     });

@@ -9,8 +9,10 @@ import { DESKTOP, PHONE } from "./console_visit.ts";
 import { runTool } from "./tools.ts";
 import { letCopiesRun } from "../copies/held_copies.ts";
 
+const TIMEOUT_MS = IS_EXHAUSTIVE ? 300_000 : 120_000;
 export const BROWSERS = {
-  Chromium: chromium && launchOptions(),
+  // Puppeteer ends every call after its `protocolTimeout`, even a wait with a longer timeout.
+  Chromium: chromium && { ...launchOptions(), protocolTimeout: 2 * TIMEOUT_MS },
   ...IS_EXHAUSTIVE && { Firefox: findFirefoxOptions() },
 };
 export const ROOT = { accessKeyId: "root", secretAccessKey: "root-secret" };
@@ -41,7 +43,7 @@ export async function addMembers(program: Program, buckets: string): Promise<voi
 export async function visit(browser, program: Program, label: string) {
   const url = /^ {2}console +(\S+)$/m.exec(program.stdout)[1];
   const page = await browser.newPage();
-  page.setDefaultTimeout(IS_EXHAUSTIVE ? 300_000 : 120_000);
+  page.setDefaultTimeout(TIMEOUT_MS);
   const faults = [];
   page.on("pageerror", (error) => faults.push(String(error)));
   await page.goto(url);
