@@ -75,11 +75,12 @@ export async function surveyCopy(
   const separatedLinks = isMove
     ? findSeparatedLinks(objects, renames ? folders : [], collidesWith(taken))
     : [];
-  const alone = links.filter(({ key }) =>
+  // The server may refuse to rename a link that leaves its folder.
+  const looseLinks = links.filter(({ key }) =>
     changesFolder(plan, key) && !folders.some((folder) => key.startsWith(folder))
   );
-  const doubtful = renames ? new Set([...separatedLinks.flat(), ...alone]) : links;
-  const namedLinks = Array.from(doubtful, ({ key }) => key);
+  const mayBecomeCopies = renames ? new Set([...separatedLinks.flat(), ...looseLinks]) : links;
+  const namedLinks = Array.from(mayBecomeCopies, ({ key }) => key);
   const warnings = [
     ...await findPublicWarnings(sources, targets, vacated),
     ...wider.map((pattern) => `This also removes ${pattern}, which matches other names too.`),
