@@ -128,7 +128,7 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const { target, ...rule } = remote;
   const { excluded, included, takesOver, encrypts } = config.wholeServer ?? {};
   const shortening = await confirmShortening(transfer, remote);
-  const overridden = await confirmOverriding(transfer, remote);
+  const overridden = await reportOverriding(transfer, remote);
   const path = findLocalPath(target);
   using _request = path === undefined ? undefined : openMirrorRequest(path);
   const access = path === undefined ? { ...target, takesOver } : { url: path };
@@ -201,9 +201,9 @@ async function confirmShortening(
 
 /**
  * Shows the other prefixes whose deletions a new rule starts to copy, because it outranks their own
- * rules. Asks on a terminal, and returns those prefixes if there are any.
+ * rules. Returns those prefixes if there are any.
  */
-async function confirmOverriding(
+async function reportOverriding(
   { config, print }: Transfer,
   { target, prefix, copiesDeletions }: RemoteConfig,
 ): Promise<string[] | undefined> {
@@ -213,12 +213,10 @@ async function confirmOverriding(
   const changed = withRules(rules, [{ prefix, copiesDeletions }], "", []);
   const overridden = findUnprotected(rules, changed).filter((it) => it !== prefix);
   if (overridden.length === 0) return undefined;
-  const asks = mayAsk(config);
-  if (config.check.isJson && !asks) return overridden;
+  if (config.check.isJson) return overridden;
   print("this rule overrides narrower ones:");
   for (const it of overridden) print(`  ${oneLine(describeUnprotected(it))}`);
-  if (!asks || confirm("Override them?")) return overridden;
-  throw new StartError("nothing was changed");
+  return overridden;
 }
 
 /** Returns the past at a URL, which several buckets or a removed target may have left there. */
