@@ -14,6 +14,9 @@ import { markup, type Members, text, type Xml } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/object_meta.ts";
 import type { BucketCall } from "../call.ts";
 
+/** A character that `encodeKey` changes. Most keys have none. */
+const ENCODED_CHARACTER = /[^\w./~-]/;
+
 export class ListTerms {
   readonly query: { readonly prefix: string; readonly delimiter: string; readonly limit: number };
   readonly #isUrlEncoded: boolean;
@@ -84,6 +87,7 @@ function checksumKind(checksum: Checksum | undefined): string {
  * space becomes %20, because clients disagree on whether a plus sign means a space.
  */
 function encodeKey(key: string): string {
+  if (!ENCODED_CHARACTER.test(key)) return key;
   return encodeURIComponent(key)
     .replaceAll("%2F", "/")
     .replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);

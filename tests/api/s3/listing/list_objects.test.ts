@@ -138,6 +138,17 @@ for (const encoding of ["", "&encoding-type=url"]) {
   });
 }
 
+Deno.test("encoding-type=url encodes each reserved character of an otherwise plain key", async () => {
+  const characters = Array.from({ length: 127 }, (_, at) => String.fromCharCode(at + 1));
+  const send = await openKeys(characters.map((it) => `a${it}b`));
+  const plain = "-./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz~";
+  const escape = (it) => `%${it.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
+  assertEquals(
+    texts((await send("GET", "/bkt?encoding-type=url")).text, "Key"),
+    characters.map((it) => `a${plain.includes(it) ? it : escape(it)}b`),
+  );
+});
+
 Deno.test("with encoding-type=url prefixes and markers are encoded, slashes are not", async () => {
   const send = await openKeys(["a b/c d/1", "a b/c d/2", "a b/e"]);
   const query = "encoding-type=url&delimiter=/&prefix=a%20b/&max-keys=1";
