@@ -21,6 +21,7 @@ const TITLES: Readonly<Record<string, string>> = {
 
 const HEADLINE_SERVERS = ["peers", "garage-cluster", "garage-default"];
 const HEADLINE_LOADS = ["mixed-4k", "mixed-128k", "mixed-1m", "get-1m", "list"];
+const COMPARED = [{ field: "perSecond", title: "speed" }, { field: "cpuUs", title: "CPU time" }];
 
 /** Shows each cluster's rates, its CPU time per operation, and the highest peak of a node. */
 export function clusterTable(results: Results): string {
@@ -55,18 +56,21 @@ export function headlineTable(results: Results): string {
   ]);
 }
 
-/** Shows the CPU times of zs3 as ratios to its baseline, after an empty line. Needs `--before`. */
+/** Shows the figures of zs3 as ratios to its baseline, after an empty line. Needs `--before`. */
 export function baselineTable(results: Results): string {
-  const pairs = Object.entries(BASELINES).filter(([, baseline]) => baseline in results.rounds);
-  if (pairs.length === 0) return "";
-  const rows = listMeasured(results).map(({ name, title }) => {
-    const times = (server: string): number[] => valuesOf(results, server, name, "cpuUs");
-    const ratios = pairs.map(([server, baseline]) => divideRounds(times(server), times(baseline)));
-    return [title, ...ratios.map(formatRatios)];
-  });
-  const titles = pairs.map(([server]) => TITLES[server] ?? server);
-  const subject = `CPU time as a ratio to ${results.versions["before"]}`;
-  return `\n${markdownTable([[subject, ...titles], ...rows])}`;
+  const columns = Object.entries(BASELINES)
+    .filter(([, baseline]) => baseline in results.rounds)
+    .flatMap(([server, baseline]) => COMPARED.map((figure) => ({ server, baseline, ...figure })));
+  if (columns.length === 0) return "";
+  const rows = listMeasured(results).map(({ name, title }) => [
+    title,
+    ...columns.map(({ server, baseline, field }) => {
+      const values = (of: string): number[] => valuesOf(results, of, name, field);
+      return formatRatios(divideRounds(values(server), values(baseline)));
+    }),
+  ]);
+  const titles = columns.map(({ server, title }) => `${TITLES[server] ?? server}: ${title}`);
+  return `\n${markdownTable([[`Ratio to ${results.versions["before"]}`, ...titles], ...rows])}`;
 }
 
 function listMeasured({ rounds }: Results): Load[] {

@@ -9,6 +9,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import { BENCHMARKS } from "../../bench/benchmarks.ts";
+import { baselineTable } from "../../bench/cluster/tables.ts";
 import { benchmark as configurations } from "../../bench/configurations.ts";
 import { Flags } from "../../bench/harness/flags.ts";
 import { generateBlocks, replaceBlocks } from "../../bench/harness/pages.ts";
@@ -66,6 +67,14 @@ Deno.test("a baseline is printed, but does not change the pages", () => {
     generateBlocks(generators, results),
     generators.map((generate) => generate({ ...results, rounds })),
   );
+});
+
+Deno.test("a cluster's speed and CPU time are divided by those of its baseline", () => {
+  const roundsOf = (perSecond, cpuUs) => [{ list: { perSecond, cpuUs } }];
+  const rounds = { "peers-before": roundsOf(200, 40), peers: roundsOf(100, 60) };
+  const table = baselineTable({ ...RECORDED, rounds });
+  assertMatch(table, /\| zs3, peers: speed \| zs3, peers: CPU time \|$/m);
+  assertMatch(table, /^\| List .*\| 0\.50 +\| 1\.50 +\|$/m);
 });
 
 Deno.test("the README shows zs3 without syncs next to versitygw", () => {
