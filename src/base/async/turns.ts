@@ -1,5 +1,5 @@
 import { Semaphore } from "./semaphore.ts";
-import { type Timers, waitAtMost } from "./timers.ts";
+import type { Timers } from "./timers.ts";
 
 /**
  * Limits the total weight of concurrent work, in FIFO order. Work that takes longer than `turnMs`
@@ -20,9 +20,13 @@ export class Turns {
   /** Runs the work in its turn. Work that outweighs the total runs alone. */
   async run<T>(weight: number, work: () => T | Promise<T>): Promise<T> {
     const turn = await this.#semaphore.acquireUpTo(weight);
-    const running = Promise.try(work);
     const release = (): void => turn[Symbol.dispose]();
-    waitAtMost(this.#timers, this.#turnMs, running).then(release, release);
-    return await running;
+    const cancel = this.#timers.after(this.#turnMs, release);
+    try {
+      return await work();
+    } finally {
+      cancel();
+      release();
+    }
   }
 }
