@@ -20,6 +20,13 @@ const METAS: readonly ObjectMeta[] = [
   { ...PLAIN, user: { c: "{" }, tags: { c: "{}" }, acl: "public-read" },
   { ...PLAIN, user: { c: '"c":{' }, tags: { '"c":{': ',"c":{"x":1}}' }, checksum: CHECKSUM },
   { ...PLAIN, user: { '"c":{': '"c":{' } },
+  { ...PLAIN, checksum: { value: "AAAAAB==", algorithm: "CRC32", type: "FULL_OBJECT" } },
+  { ...PLAIN, checksum: { ...CHECKSUM, algorithm: "CRC32C" } },
+  { ...PLAIN, checksum: { ...CHECKSUM, type: "COMPOSITE", value: "A/+AAA==-3" } },
+  { ...PLAIN, checksum: { ...CHECKSUM, value: "" } },
+  { ...PLAIN, checksum: { ...CHECKSUM, value: 'a"b\\' } },
+  { ...PLAIN, user: { value: "mine" } },
+  { ...PLAIN, user: { value: "mine" }, checksum: CHECKSUM },
 ];
 
 Deno.test("metadata round-trips regardless of what was decoded before", () => {
@@ -29,6 +36,13 @@ Deno.test("metadata round-trips regardless of what was decoded before", () => {
       assertEquals(decodeMeta(encodeMeta(second)), second);
     }
   }
+});
+
+Deno.test("objects that differ only in their checksums keep their own values", () => {
+  const metas = ["AAAAAA==", "AAAAAQ=="].map((value) => (
+    { ...PLAIN, checksum: { ...CHECKSUM, value } }
+  ));
+  assertEquals(metas.map((meta) => decodeMeta(encodeMeta(meta))), metas);
 });
 
 Deno.test("the metadata of a listed object is decoded once", () => {

@@ -16,7 +16,7 @@ import type * as api from "../object_store.ts";
 import type { BytesInfo, Encryption } from "../encryption/encryption.ts";
 import { NULL_VERSION } from "../version_id.ts";
 
-/** The stored ObjectMeta without its checksum. It has short field names and no empty values. */
+/** The stored ObjectMeta. It has short field names and no empty values. */
 interface StoredMeta {
   readonly e?: Encryption;
   readonly h?: api.ObjectMeta["headers"];
@@ -28,6 +28,7 @@ interface StoredMeta {
   readonly f?: true;
   readonly x?: string;
   readonly k?: string;
+  readonly c?: api.Checksum;
 }
 
 /** Encodes the metadata, together with `ObjectInfo.arrivedMs` if that is given. */
@@ -66,21 +67,25 @@ function findPlainBytes(encodedMeta: string): BytesInfo | undefined {
  */
 const CHECKSUM_START = '"c":{';
 
-/** A one-entry cache. Consecutive rows often have the same metadata apart from the checksum. */
+const VALUE_START = '"value":"';
+
+/** A one-entry cache. Consecutive rows often differ only in the value of the checksum. */
 let lastDecoded: { readonly text: string; readonly meta: api.ObjectMeta } | undefined;
 
 export function decodeMeta(text: string): api.ObjectMeta {
   const at = text.lastIndexOf(CHECKSUM_START);
-  if (at < 0) return decodeShared(text);
-  const meta = decodeShared(at === 1 ? "{}" : `${text.slice(0, at - 1)}}`);
-  const checksum: api.Checksum = JSON.parse(text.slice(at + CHECKSUM_START.length - 1, -1));
-  return { ...meta, checksum };
+  const valueAt = at < 0 ? at : text.indexOf(VALUE_START, at);
+  if (valueAt < 0 || text.includes("\\", at)) return decodeShared(text);
+  const start = valueAt + VALUE_START.length;
+  const end = text.indexOf('"', start);
+  const meta = decodeShared(text.slice(0, start) + text.slice(end));
+  return { ...meta, checksum: { ...meta.checksum as api.Checksum, value: text.slice(start, end) } };
 }
 
 function decodeShared(text: string): api.ObjectMeta {
   if (lastDecoded?.text !== text) {
     const stored: StoredMeta = JSON.parse(text);
-    const { h = {}, u = {}, t = {}, a = "private", o, l, f, e, x, k } = stored;
+    const { h = {}, u = {}, t = {}, a = "private", o, l, f, e, x, k, c } = stored;
     const meta = { headers: h, user: u, tags: t, acl: a };
     const optional = {
       ...(o !== undefined && { owner: o }),
@@ -89,6 +94,7 @@ function decodeShared(text: string): api.ObjectMeta {
       ...(e && { encryption: e }),
       ...(x !== undefined && { contentHash: x }),
       ...(k !== undefined && { linkTarget: k }),
+      ...(c && { checksum: c }),
     };
     lastDecoded = { text, meta: { ...meta, ...optional } };
   }
