@@ -7,6 +7,7 @@
  * applies the settings and checks that it runs on a primary.
  */
 
+import { Buffer } from "node:buffer";
 import type { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import pg from "pg";
@@ -226,9 +227,20 @@ const POSTGRES_SETTINGS = {
   plan_cache_mode: "'force_generic_plan'",
 };
 
-const INT8 = 20;
-
 /** Parses bigint columns as numbers: all stored values are below 2^53. */
 function getTypeParser(type: number, format?: string): (value: string) => unknown {
+  const { BYTEA, INT8 } = pg.types.builtins;
+  if (type === BYTEA) return parseBytes;
   return type === INT8 ? Number : pg.types.getTypeParser(type, format);
+}
+
+/**
+ * Parses `\x` and the hex digits after it, which `bytea_output` selects. The driver would use
+ * Deno's `Buffer.from`, which decodes hex in JavaScript and is several times slower.
+ */
+function parseBytes(text: string): Buffer {
+  const digits = text.slice("\\x".length);
+  const bytes = Buffer.allocUnsafe(digits.length / 2);
+  bytes.setFromHex(digits);
+  return bytes;
 }
