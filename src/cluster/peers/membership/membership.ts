@@ -171,9 +171,12 @@ export class Membership implements Members {
 
   /** Returns the other members that may hold acknowledged writes. */
   others(): MemberKey[] {
-    return Array.from(this.stages).flatMap(([member, stage]) =>
-      member !== this.self && isAsked(stage) ? [member] : []
-    );
+    const others: MemberKey[] = [];
+    // Every read asks for these, and a loop is several times faster than `flatMap`.
+    for (const [member, stage] of this.stages) {
+      if (member !== this.self && isAsked(stage)) others.push(member);
+    }
+    return others;
   }
 
   /** Returns the other members that are not being evicted. */
