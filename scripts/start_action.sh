@@ -23,7 +23,8 @@ if [[ -n "$INPUT_PROGRAM" ]]; then
 else
   # Runs Deno directly, so that the process ID is the server's and not that of npx.
   deno="$(cd "$dir" && npx --yes "deno@$deno_version" eval 'console.log(Deno.execPath())')"
-  heap_flag=--v8-flags=--max-semi-space-size=4,--expose-gc # See scripts/build/compile.ts.
+  # See scripts/build/compile.ts.
+  heap_flag=--v8-flags=--max-semi-space-size=4,--no-allocation-site-pretenuring,--expose-gc
   command=("$deno" run -A "$heap_flag" --config "$root/deno.json" "$root/main.ts")
 fi
 read -r -a flags <<<"${INPUT_FLAGS//$'\n'/ }"

@@ -17,8 +17,13 @@ export type Target = keyof typeof TARGETS;
  * Limits each thread's young generation to about 12 MB, instead of 64 MB under sustained load, and
  * gives the heap trimmer V8's own collector. V8 accepts these options only at startup, so every
  * launcher passes them.
+ *
+ * With so small a young generation, one collection during a burst of listings can convince V8 that
+ * their entries are long-lived. It would then allocate them in the old generation, which only a
+ * full collection frees. That guess, which is called pretenuring, is therefore turned off.
  */
-export const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--expose-gc";
+export const HEAP_FLAG =
+  "--v8-flags=--max-semi-space-size=4,--no-allocation-site-pretenuring,--expose-gc";
 
 /**
  * The flags that are built into the executable. Deno lets it neither spawn programs nor prompt for

@@ -11,7 +11,7 @@ import { DENO_RUN, denoEnvironment, locateDeno, requireBuild } from "./runtime.c
 const IS_WINDOWS = process.platform === "win32";
 const PERMISSIONS = ["net", "read", "write", "env", "sys", "ffi"].map((name) => `--allow-${name}`);
 /** See scripts/build/compile.ts. */
-const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--expose-gc";
+const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--no-allocation-site-pretenuring,--expose-gc";
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGCONT"];
 
 try {

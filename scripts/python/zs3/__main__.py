@@ -11,7 +11,7 @@ from ._runtime import DENO_RUN, PACKAGE, deno_environment, locate_deno
 
 # See scripts/build/compile.ts.
 PERMISSIONS = [f"--allow-{name}" for name in ("net", "read", "write", "env", "sys", "ffi")]
-HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--expose-gc"
+HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--no-allocation-site-pretenuring,--expose-gc"
 # See findCgroupLimit in src/base/memory.ts.
 CGROUP_V1_LIMIT = Path("/sys/fs/cgroup/memory/memory.limit_in_bytes")
 
