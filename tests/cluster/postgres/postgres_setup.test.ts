@@ -120,13 +120,16 @@ Deno.test("the defaults of a database do not weaken or break anything", { ignore
   await assertSettings(url);
 });
 
-Deno.test("binary columns are read exactly, whatever their length", { ignore }, async () => {
+Deno.test("binary columns are read exactly, in both formats", { ignore }, async () => {
   await using database = open((await createDatabase()).url);
-  const echo = statement("SELECT $1::bytea AS bytes");
+  const echo = statement("SELECT $1::bytea AS bytes, set_config('bytea_output', $2, true)");
   const values = [0, 1, 256, 3000, 100_000]
     .map((length) => Uint8Array.from({ length }, (_, index) => index + length));
-  const found = await Promise.all(values.map((bytes) => database.read(bindQuery(echo, bytes))));
-  assertEquals(found.map(([row]) => new Uint8Array(row?.["bytes"] as Uint8Array)), values);
+  for (const format of ["hex", "escape"]) {
+    const reads = values.map((bytes) => database.read(bindQuery(echo, bytes, format)));
+    const found = await Promise.all(reads);
+    assertEquals(found.map(([row]) => new Uint8Array(row?.["bytes"] as Uint8Array)), values);
+  }
 });
 
 Deno.test("a linguistic collation and SQL_ASCII work", { ignore }, async () => {

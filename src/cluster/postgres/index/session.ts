@@ -227,19 +227,22 @@ const POSTGRES_SETTINGS = {
   plan_cache_mode: "'force_generic_plan'",
 };
 
-/** Parses bigint columns as numbers: all stored values are below 2^53. */
+const { BYTEA, INT8 } = pg.types.builtins;
+const HEX_PREFIX = "\\x";
+
+/** Parses bigint as a number, because all stored values are below 2^53, and bytea as a Buffer. */
 function getTypeParser(type: number, format?: string): (value: string) => unknown {
-  const { BYTEA, INT8 } = pg.types.builtins;
   if (type === BYTEA) return parseBytes;
   return type === INT8 ? Number : pg.types.getTypeParser(type, format);
 }
 
 /**
- * Parses `\x` and the hex digits after it, which `bytea_output` selects. The driver would use
- * Deno's `Buffer.from`, which decodes hex in JavaScript and is several times slower.
+ * Decodes the hex format natively. The driver would use Deno's `Buffer.from`, which decodes hex in
+ * JavaScript and is several times slower.
  */
 function parseBytes(text: string): Buffer {
-  const digits = text.slice("\\x".length);
+  if (!text.startsWith(HEX_PREFIX)) return pg.types.getTypeParser(BYTEA)(text);
+  const digits = text.slice(HEX_PREFIX.length);
   const bytes = Buffer.allocUnsafe(digits.length / 2);
   bytes.setFromHex(digits);
   return bytes;
