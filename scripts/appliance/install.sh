@@ -18,8 +18,8 @@ newline='
 '
 # The flags of the executable (scripts/build/compile.ts), without a cache or a project's settings.
 deno_flags='--no-config --no-code-cache --no-prompt --unstable-net -NRWES --allow-ffi'
-heap_flag=--v8-flags=--max-semi-space-size=4,--no-allocation-site-pretenuring,--expose-gc
-deno_flags="$deno_flags $heap_flag"
+deno_flags="$deno_flags \
+--v8-flags=--max-semi-space-size=4,--no-allocation-site-pretenuring,--expose-gc"
 
 usage() {
   cat <<'END'

@@ -16,7 +16,7 @@ export type Target = keyof typeof TARGETS;
 /**
  * Limits each thread's young generation to about 12 MB, instead of 64 MB under sustained load, and
  * gives the heap trimmer V8's own collector. V8 accepts these options only at startup, so every
- * launcher passes them.
+ * launcher of the `zs3` command passes them.
  *
  * With so small a young generation, one collection during a burst of listings can convince V8 that
  * their entries are long-lived. It would then allocate them in the old generation, which only a

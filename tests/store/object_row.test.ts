@@ -42,7 +42,9 @@ Deno.test("objects that differ only in their checksums keep their own values", (
   const metas = ["AAAAAA==", "AAAAAQ=="].map((value) => (
     { ...PLAIN, checksum: { ...CHECKSUM, value } }
   ));
-  assertEquals(metas.map((meta) => decodeMeta(encodeMeta(meta))), metas);
+  const decoded = metas.map((meta) => decodeMeta(encodeMeta(meta)));
+  assertEquals(decoded, metas);
+  assertStrictEquals(decoded[0]?.user, decoded[1]?.user, "the rest was parsed twice");
 });
 
 Deno.test("the metadata of a listed object is decoded once", () => {

@@ -67,11 +67,16 @@ function findPlainBytes(encodedMeta: string): BytesInfo | undefined {
  */
 const CHECKSUM_START = '"c":{';
 
+/** The start of the value within the checksum field. */
 const VALUE_START = '"value":"';
 
 /** A one-entry cache. Consecutive rows often differ only in the value of the checksum. */
 let lastDecoded: { readonly text: string; readonly meta: api.ObjectMeta } | undefined;
 
+/**
+ * Cuts out the checksum's value, so that the rest of the text can be found in the cache. A value
+ * with an escape sequence, which base64 never needs, is left to the JSON parser.
+ */
 export function decodeMeta(text: string): api.ObjectMeta {
   const at = text.lastIndexOf(CHECKSUM_START);
   const valueAt = at < 0 ? at : text.indexOf(VALUE_START, at);

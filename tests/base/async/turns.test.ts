@@ -37,3 +37,18 @@ Deno.test("work that fails ends its turn, and leaves no timer", async () => {
   assertEquals(await turns.run(1, () => "done"), "done");
   assertEquals(timers.waiting, 0);
 });
+
+Deno.test("work is admitted by its weight, and runs alone if it outweighs the total", async () => {
+  const timers = new StepTimers();
+  const turns = new Turns(3, timers, TURN_MS);
+  const started: number[] = [];
+  for (const weight of [2, 1, 9, 1]) {
+    void turns.run(weight, () => new Promise(() => started.push(weight)));
+  }
+  await timers.pass(0);
+  assertEquals(started, [2, 1]);
+  await timers.pass(TURN_MS);
+  assertEquals(started, [2, 1, 9]);
+  await timers.pass(TURN_MS);
+  assertEquals(started, [2, 1, 9, 1]);
+});
