@@ -128,7 +128,10 @@ Deno.test("binary columns are read exactly, in both formats", { ignore }, async 
   for (const format of ["hex", "escape"]) {
     const reads = values.map((bytes) => database.read(bindQuery(echo, bytes, format)));
     const found = await Promise.all(reads);
-    assertEquals(found.map(([row]) => new Uint8Array(row?.["bytes"] as Uint8Array)), values);
+    const wrong = values.filter((bytes, index) =>
+      bytes.toHex() !== (found[index]?.[0]?.["bytes"] as Uint8Array).toHex()
+    );
+    assertEquals(wrong.map(({ length }) => `${length} bytes as ${format}`), []);
   }
 });
 

@@ -16,8 +16,15 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import config from "../../../deno.json" with { type: "json" };
+import { HEAP_FLAG } from "../../../scripts/build/compile.ts";
 import { VERSION_NUMBER } from "../../../src/base/version.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -119,6 +126,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
       ...flags,
       `--prefix=${prefix}`,
     ]);
+    assertStringIncludes(readFileSync(`${prefix}/bin/zs3`, "utf8"), HEAP_FLAG);
     assertEquals(await checkCommand([`${prefix}/bin/zs3`], project), 0);
   });
 
