@@ -4,7 +4,7 @@
 set -euo pipefail
 fail() { echo "zs3 action: $1" >&2 && exit 1; }
 
-readonly deno_version=2.9.6
+readonly deno_version=2.9.10
 # Includes the time in which Deno downloads the program's dependencies.
 readonly start_timeout_seconds=180
 root="$(cd "$(dirname "$0")/.." && pwd)"

@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version: 2.9.10
       - run: deno run -A scripts/test.ts platform
 
   # This tier is developed on Linux, so here it reports failures without blocking a release.
@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version: 2.9.10
       # The step has its own timeout, because that of the job would cancel the job.
       - id: tier
         run: deno run -A scripts/test.ts quick

@@ -17,7 +17,7 @@ defaults:
     shell: bash
 
 env:
-  DENO_VERSION: 2.9.6
+  DENO_VERSION: 2.9.10
   IMAGE: ghcr.io/${{ github.repository }}
   PYTHON_VERSION: "3.13"
 

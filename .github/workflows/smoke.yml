@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version: 2.9.10
       - uses: actions/download-artifact@v7
         with:
           name: release

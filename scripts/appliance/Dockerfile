@@ -7,7 +7,7 @@
 # The container starts as root, so that it can use a volume that belongs to root. zs3 switches to an
 # ordinary user before it opens the data or a port (ZS3_RUN_AS).
 
-FROM denoland/deno:2.9.6 AS build
+FROM denoland/deno:2.9.10 AS build
 WORKDIR /zs3
 COPY LICENSE deno.json deno.lock main.ts ./
 COPY src src

@@ -181,7 +181,7 @@ read_version() {
 stage_bundle() {
   export DENO_NO_UPDATE_CHECK=1
   runtime=$("$deno" eval --no-config 'console.log(Deno.execPath())' </dev/null) ||
-    fail "a bundle needs Deno 2.9.6. Name it with --deno=FILE."
+    fail "a bundle needs Deno 2.9.10. Name it with --deno=FILE."
   case $runtime in
     /usr/bin/*) ln -s "$runtime" "$staged/deno" ;;
     *) cp "$runtime" "$staged/deno" && chmod 755 "$staged/deno" ;;

@@ -6,13 +6,21 @@ import { StartError } from "../base/start_error.ts";
  * The oldest Deno release that has every API in use. Later releases are assumed to be compatible.
  */
 const OLDEST = [2, 9] as const;
-const RECOMMENDED = "2.9.6";
+
+/**
+ * The Deno release that zs3 is tested and shipped with. tests/scripts/deno_version.test.ts lists
+ * every file that must repeat it. Both npm and PyPI must have the release.
+ */
+export const DENO_VERSION = "2.9.10";
+
+/** The first release without the roots of RUSTSEC-2026-0381 and RUSTSEC-2026-0382. */
+const FIRST_SAFE = "2.9.10";
 
 /** Returns a warning if zs3 runs on this Deno version only with a known fault. */
 export function findRuntimeWarning(version: string = Deno.version.deno): string | undefined {
-  if (version.localeCompare(RECOMMENDED, "en", { numeric: true }) >= 0) return undefined;
-  return `with Deno ${version}, refusing an upload can reset its connection. ` +
-    `Use Deno ${RECOMMENDED} or later`;
+  if (version.localeCompare(FIRST_SAFE, "en", { numeric: true }) >= 0) return undefined;
+  return `Deno ${version} has known security holes, and may trust a forged HTTPS certificate. ` +
+    `Use Deno ${DENO_VERSION} or later`;
 }
 
 /** Throws StartError if the Deno version is too old. */

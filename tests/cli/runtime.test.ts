@@ -14,7 +14,7 @@ Deno.test("only Deno versions before 2.9 are rejected", () => {
   }
 });
 
-Deno.test("only a Deno before 2.9.6 gets a warning", () => {
-  const versions = ["2.9.0", "2.9.5+abc", "2.9.6", "2.9.6+abc", "2.9.10", "2.10.0", "3.0.0"];
-  assertEquals(versions.filter((it) => findRuntimeWarning(it)), ["2.9.0", "2.9.5+abc"]);
+Deno.test("only a Deno before 2.9.10 gets a warning", () => {
+  const versions = ["2.9.0", "2.9.6", "2.9.9+abc", "2.9.10", "2.9.10+abc", "2.10.0", "3.0.0"];
+  assertEquals(versions.filter((it) => findRuntimeWarning(it)), ["2.9.0", "2.9.6", "2.9.9+abc"]);
 });
