@@ -2,7 +2,7 @@
 
 import { existsSync, globSync } from "node:fs";
 import * as s3 from "@aws-sdk/client-s3";
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createAclCalls } from "../../../src/base/disk/acl_calls.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { stampOf } from "../../../src/standalone/maintenance/kept_folder.ts";
@@ -27,6 +27,7 @@ import {
   USER_SECRET,
 } from "../../support/releases/release_data.ts";
 import { COMMITS, isTestedRelease, releasesSince } from "../../support/releases/last_release.ts";
+import { expectFaults } from "../../support/internal_errors.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
@@ -173,6 +174,27 @@ for (const release of releasesSince("1.0.0-rc.3").filter(isTestedRelease)) {
       const [kept] = globSync(`${backup}/.missing/*/folder/${key}`);
       assertEquals(await Deno.readTextFile(kept), `before: ${key}`);
     }
+  });
+}
+
+for (const release of releasesSince("1.0.0-rc.4").filter(isTestedRelease)) {
+  Deno.test(`data of ${release}: its piece sums prove the sound part of a damaged file`, async () => {
+    expectFaults(/damaged/);
+    await using cleanup = new AsyncDisposableStack();
+    await extractDisks(release, cleanup);
+    await Deno.remove(`${DISKS_ROOT}/mirror`, { recursive: true });
+    const path = `${DISKS_SERVERS.home.dataDir}/photos/multipart`;
+    const { mtime } = Deno.statSync(path);
+    await Deno.writeFile(path, (await Deno.readFile(path)).with(-1, 0));
+    await Deno.utime(path, mtime, mtime);
+    await using server = await Program.start(DISKS_SERVERS.home);
+    using client = new AwsClient(server);
+    const read = async (Range: string) => {
+      const input = { Bucket: "photos", Key: "multipart", Range };
+      return (await client.send(new s3.GetObjectCommand(input))).Body.transformToString();
+    };
+    assertEquals(await read("bytes=0-3"), "1111");
+    await assertRejects(() => read("bytes=-4"));
   });
 }
 

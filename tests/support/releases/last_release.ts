@@ -12,6 +12,7 @@ export const COMMITS = {
   "1.0.0-rc.1": "40b66da2",
   "1.0.0-rc.2": "3edf0db3",
   "1.0.0-rc.3": "6176c525",
+  "1.0.0-rc.4": "a95eeefb4",
 } as const;
 
 export type Version = keyof typeof COMMITS;
@@ -19,7 +20,7 @@ export type Version = keyof typeof COMMITS;
 export const VERSIONS = Object.keys(COMMITS) as Version[];
 
 /** The release that is the control for this one. */
-export const LAST_RELEASE: Version = "1.0.0-rc.3";
+export const LAST_RELEASE: Version = "1.0.0-rc.4";
 
 /** Returns `first` and all later releases. */
 export function releasesSince(first: Version): Version[] {
