@@ -1,6 +1,5 @@
 import { assertEquals } from "@std/assert";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
-import { COMMITS, LAST_RELEASE } from "../support/releases/last_release.ts";
 
 const NODE = { id: "0123456789", address: "a:1", silentSeconds: 4, missingCopies: null };
 
@@ -56,9 +55,9 @@ for (
   });
 }
 
-/** The fixtures are the `/_zs3/status` responses of a one-node cluster of each release. */
+/** The fixture is the `/_zs3/status` response of a one-node cluster. */
 function showLastRelease() {
-  const file = new URL(`../fixtures/status/${COMMITS[LAST_RELEASE]}.json`, import.meta.url);
+  const file = new URL("../fixtures/released_status.json", import.meta.url);
   const status = JSON.parse(Deno.readTextFileSync(file));
   const lines: string[] = [];
   return { status, lines, code: showStatus(status, false, (line) => lines.push(line)) };

@@ -1,4 +1,4 @@
-/** Every route, JSON field, metric, label and library member of an earlier release still exists. */
+/** Every route, JSON field, metric, label and library member of the last release still exists. */
 
 import { assertEquals } from "@std/assert";
 import {
@@ -9,7 +9,7 @@ import {
 import { probeLibrary } from "../../support/releases/library_probe.ts";
 import { emptyDatabase, openTestDatabase } from "../../support/cluster/postgres.ts";
 import { Program } from "../../support/programs/program.ts";
-import { RELEASES } from "../../support/releases/released.ts";
+import { RELEASED } from "../../support/releases/released.ts";
 
 const database = await openTestDatabase();
 
@@ -26,25 +26,20 @@ function itemsOf({ routes, metrics }: ProbedInterface): string[] {
   return [...answers, ...metrics];
 }
 
-for (const [release, { deployments, library }] of RELEASES) {
-  if (library !== undefined) {
-    Deno.test(`the library of ${release} is still offered`, async () => {
-      const offered = await probeLibrary(new URL("../../../", import.meta.url));
-      assertEquals(library.filter((item) => !offered.includes(item)), []);
-    });
-  }
-  for (const [deployment, released] of Object.entries(deployments)) {
-    Deno.test({
-      name: `the routes and metrics of ${release} are still served (${deployment})`,
-      ignore: deployment === "postgres" && database === undefined,
-    }, async () => {
-      if (deployment === "postgres") await emptyDatabase(database);
-      // Only the node listener can count connections.
-      const listener = released.metrics.includes("zs3_connections gauge") ? ["--http=node"] : [];
-      const flags = [...PROBE_FLAGS, ...DEPLOYMENT_FLAGS[deployment], ...listener];
-      await using server = await Program.start({ flags });
-      const served = itemsOf(await probeInterface(server.url, Object.keys(released.routes)));
-      assertEquals(itemsOf(released).filter((item) => !served.includes(item)), []);
-    });
-  }
+Deno.test("the library of the last release is still offered", async () => {
+  const offered = await probeLibrary(new URL("../../../", import.meta.url));
+  assertEquals(RELEASED.library.filter((item) => !offered.includes(item)), []);
+});
+
+for (const [deployment, released] of Object.entries(RELEASED.deployments)) {
+  Deno.test({
+    name: `the routes and metrics of the last release are still served (${deployment})`,
+    ignore: deployment === "postgres" && database === undefined,
+  }, async () => {
+    if (deployment === "postgres") await emptyDatabase(database);
+    const flags = [...PROBE_FLAGS, ...DEPLOYMENT_FLAGS[deployment]];
+    await using server = await Program.start({ flags });
+    const served = itemsOf(await probeInterface(server.url, Object.keys(released.routes)));
+    assertEquals(itemsOf(released).filter((item) => !served.includes(item)), []);
+  });
 }

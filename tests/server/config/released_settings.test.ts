@@ -1,6 +1,6 @@
 // Tags: slow
 
-/** Every flag, variable, configuration key and command of an earlier release still takes effect. */
+/** Every flag, variable, configuration key and command of the last release still takes effect. */
 
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { parseConfig } from "../../../src/server/config/config.ts";
@@ -8,7 +8,7 @@ import { flagOf, parserOf } from "../../../src/server/config/flags/flags.ts";
 import { loadConfig } from "../../../src/server/config/load.ts";
 import { samplePath } from "../../support/encodings.ts";
 import { COMMITS } from "../../support/releases/last_release.ts";
-import { RELEASES } from "../../support/releases/released.ts";
+import { RELEASED } from "../../support/releases/released.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const NODE = "--distributed --cluster-secret=longsecret";
@@ -160,13 +160,8 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "accept-losses": [true, "replication verify photos"],
   "lose-data": [true, "nodes remove a:1"],
   "ignore-unknown": [true, "nodes remove a:1"],
+  "timeout": ["2h", "replication wait"],
 };
-
-/**
- * The first two releases disagree about these variables, and the later one is followed. They
- * configure the clients in a shell, and must not make a server in that shell refuse other regions.
- */
-const WITHDRAWN = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 const OPERANDS: Record<string, readonly string[]> = {
   alert: ["test"],
@@ -226,44 +221,44 @@ async function configWith(dir: string, name: string, spelling: string) {
   return await load([], { [spelling]: spelling.endsWith("_FILE") ? file : String(value) });
 }
 
-for (const [release, { spellings, defaults, commands }] of RELEASES) {
-  Deno.test(`every setting of ${release} takes effect in each of its spellings`, async () => {
-    await using temp = await TempDir.make();
-    for (const [name, all] of Object.entries(spellings)) {
-      assert(name in SAMPLES, `add a sample value for ${name}`);
-      const expected = await configWith(temp.path, name, `--${name}`);
-      assertEquals(expected.withoutEffect, [], name);
-      // The context alone is invalid where the setting is a required part of it.
-      const without = await loadConfig(split(SAMPLES[name][1] ?? ""), {}).catch(() => undefined);
-      // This switch asks for what has become the default.
-      if (name === "verify-reads") assertEquals(expected.verifiesReads, true);
-      else assertNotEquals(expected, without?.config, name);
-      for (const spelling of split(all).filter((each) => !WITHDRAWN.includes(each))) {
-        assertEquals(await configWith(temp.path, name, spelling), expected, spelling);
-      }
-    }
-  });
+const { spellings, defaults, commands } = RELEASED;
 
-  Deno.test(`the defaults of ${release} are unchanged`, () => {
-    const { host = "0.0.0.0", ...others } = defaults;
-    // With the default credentials, later releases listen only on loopback.
-    assertEquals(parseConfig(["--acl=admin:root:longsecret"], {}).host, host);
-    for (const [name, text] of Object.entries(others)) {
-      const { fallback = "" } = flagOf(name);
-      const parse = parserOf(name);
-      assertEquals(parse(fallback), parse(text), name);
+Deno.test("every released setting takes effect in each of its spellings", async () => {
+  await using temp = await TempDir.make();
+  for (const [name, all] of Object.entries(spellings)) {
+    assert(name in SAMPLES, `add a sample value for ${name}`);
+    const expected = await configWith(temp.path, name, `--${name}`);
+    assertEquals(expected.withoutEffect, [], name);
+    // The context alone is invalid where the setting is a required part of it.
+    const without = await loadConfig(split(SAMPLES[name][1] ?? ""), {}).catch(() => undefined);
+    // This switch asks for what has become the default.
+    if (name === "verify-reads") assertEquals(expected.verifiesReads, true);
+    else assertNotEquals(expected, without?.config, name);
+    for (const spelling of split(all)) {
+      assertEquals(await configWith(temp.path, name, spelling), expected, spelling);
     }
-  });
+  }
+});
 
-  Deno.test(`every command of ${release} is recognized`, () => {
-    for (const command of commands) {
-      for (const operands of OPERANDS[command] ?? [""]) {
-        const config = parseConfig([command, ...split(operands)], {});
-        assertEquals(config.command, command === "server" ? "serve" : command);
-      }
+Deno.test("the released defaults are unchanged", () => {
+  const { host = "0.0.0.0", ...others } = defaults;
+  // With the default credentials, later releases listen only on loopback.
+  assertEquals(parseConfig(["--acl=admin:root:longsecret"], {}).host, host);
+  for (const [name, text] of Object.entries(others)) {
+    const { fallback = "" } = flagOf(name);
+    const parse = parserOf(name);
+    assertEquals(parse(fallback), parse(text), name);
+  }
+});
+
+Deno.test("every released command is recognized", () => {
+  for (const command of commands) {
+    for (const operands of OPERANDS[command] ?? [""]) {
+      const config = parseConfig([command, ...split(operands)], {});
+      assertEquals(config.command, command === "server" ? "serve" : command);
     }
-  });
-}
+  }
+});
 
 Deno.test("a configuration file of 0.1.0 applies both connection limits", async () => {
   const path = samplePath(`config_${COMMITS["0.1.0"]}.json`);

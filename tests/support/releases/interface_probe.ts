@@ -13,6 +13,7 @@ export const PROBE_FLAGS = [
   "--access-key=root",
   "--secret-key=probe-secret",
   "--buckets=probe",
+  "--http=node", // Only this listener counts connections.
 ];
 
 /** Stores an object, so that per-bucket metrics exist, and then requests every route. */

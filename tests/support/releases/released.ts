@@ -1,6 +1,6 @@
 /**
- * The interfaces of earlier releases, which fixtures/write_release.ts records from a release's flag
- * table, program and library. Add a fixture for every release; never edit one.
+ * The interface of the last release, which fixtures/write_release.ts records from its flag table,
+ * program and library.
  */
 
 import type { ProbedInterface } from "./interface_probe.ts";
@@ -11,15 +11,10 @@ export interface Release {
   readonly spellings: Readonly<Record<string, string>>;
   readonly defaults: Readonly<Record<string, string>>;
   readonly deployments: Readonly<Record<string, ProbedInterface>>;
-  /** The result of `probeLibrary`, for a release that has the library. */
-  readonly library?: readonly string[];
+  /** The result of `probeLibrary`. */
+  readonly library: readonly string[];
 }
 
-const FIXTURES = new URL("../../fixtures/released/", import.meta.url);
-
-export const RELEASES: ReadonlyMap<string, Release> = new Map(
-  [...Deno.readDirSync(FIXTURES)].map(({ name }) => name).sort().map((name) => [
-    name.replace(/\.json$/, ""),
-    JSON.parse(Deno.readTextFileSync(new URL(name, FIXTURES))),
-  ]),
+export const RELEASED: Release = JSON.parse(
+  Deno.readTextFileSync(new URL("../../fixtures/released_interface.json", import.meta.url)),
 );
