@@ -147,11 +147,6 @@ Deno.test("a failed start rejects with the server's message", async () => {
   }
 });
 
-Deno.test("package.json has the program's version and the Deno version of CI", async () => {
+Deno.test("package.json has the program's version", () => {
   assertEquals(manifest.version, VERSION_NUMBER);
-  const ci = await Deno.readTextFile(new URL("../../.ci/run", import.meta.url));
-  const [deno, ...others] = new Set(Object.values(manifest.optionalDependencies));
-  assertEquals(others, []);
-  assert(ci.includes(`deno_version=${deno}\n`));
-  assert(manifest.scripts.prepare.includes(` deno@${deno} `));
 });

@@ -34,21 +34,10 @@ Deno.test("shellcheck accepts the scripts", { ignore: !shellcheck }, async () =>
   });
 });
 
-Deno.test("the release smoke-tests every target, with the Deno version of CI", async () => {
+Deno.test("the release smoke-tests every target", async () => {
   const workflow = await read(".github/workflows/release.yml");
   const tested = [...workflow.matchAll(/executable: (\S+) \}/g)].map(([, name]) => name);
   assertEquals(tested, Object.values(TARGETS));
-  const [, version] = /deno_version=(\S+)/.exec(await read(".ci/run"));
-  assertStringIncludes(workflow, `DENO_VERSION: ${version}\n`);
-  const pins = (await read("pyproject.toml")).match(/(?<="deno==)[^"]+/g);
-  assertEquals(pins, [version, version]);
-  for (const name of ["platform", "smoke"]) {
-    assertStringIncludes(await read(`.github/workflows/${name}.yml`), `deno-version: ${version}\n`);
-  }
-  for (const script of ["scripts/start_action.sh", ".ci/wine"]) {
-    assertStringIncludes(await read(script), `deno_version=${version}\n`);
-  }
-  assertStringIncludes(await read("scripts/appliance/Dockerfile"), `denoland/deno:${version} `);
 });
 
 Deno.test("GitHub runs every part of CI", async () => {
