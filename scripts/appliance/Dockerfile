@@ -42,6 +42,7 @@ FROM debian:13-slim AS shell
 RUN ["/bin/bash", "-c", "dpkg-query -W -f='${source:Package} ${source:Version}\\n' bash libtinfo6 >/debian-sources.txt"]
 
 # This base gets updates until a year after the release of Debian 14. Its /bin links to /usr/bin.
+# It has OpenSSL 3, with which zs3 encrypts.
 # hadolint ignore=DL3007
 FROM gcr.io/distroless/cc-debian13:latest
 COPY --from=busybox:1.37-musl /bin/busybox /bin/busybox

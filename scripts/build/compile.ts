@@ -35,7 +35,7 @@ export const DENO_FLAGS = [
   "--allow-write",
   "--allow-env",
   "--allow-sys",
-  "--allow-ffi", // For ACLs. It has no list, because Deno would take "libc.so.6" for a path.
+  "--allow-ffi", // For ACLs and OpenSSL. With a list, Deno would take "libc.so.6" for a path.
   "--no-prompt",
   "--unstable-net", // Lets two servers share a port during certificate renewal.
   HEAP_FLAG,

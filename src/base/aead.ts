@@ -1,26 +1,44 @@
-/** Authenticated decryption with AES-256-GCM or ChaCha20-Poly1305, and a tag of 128 bits. */
+/**
+ * Authenticated encryption with AES-256-GCM or ChaCha20-Poly1305, and a tag of 128 bits. The
+ * system's OpenSSL does the work where it loads, and Deno elsewhere. Both give the same bytes.
+ */
 
-import { createDecipheriv } from "node:crypto";
+import { type AeadInputs, type Cipher, type Provider, TAG_BYTES } from "./cipher/provider.ts";
+import { denoProvider } from "./cipher/deno_provider.ts";
+import { loadOpenSsl } from "./cipher/openssl_provider.ts";
 
-export type Cipher = "aes-256-gcm" | "chacha20-poly1305";
+export { type Cipher, TAG_BYTES };
 
-export const TAG_BYTES = 16;
+type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Decrypts a ciphertext that ends with its tag. Throws unless it is authentic. */
+/** This thread's provider. It is chosen on first use, because OpenSSL takes memory. */
+let chosen: Provider | undefined;
+
+export function cipherProvider(): Provider {
+  if (chosen !== undefined) return chosen;
+  const openSsl = loadOpenSsl();
+  return chosen = typeof openSsl === "string" ? denoProvider(openSsl) : openSsl;
+}
+
+/**
+ * Returns the ciphertext, followed by its tag. They are written to `sealed`, which must be exactly
+ * that long.
+ */
+export function sealAead(
+  cipher: Cipher,
+  inputs: AeadInputs,
+  plain: Uint8Array,
+  sealed: Bytes = new Uint8Array(plain.length + TAG_BYTES),
+): Bytes {
+  cipherProvider().seal(cipher, inputs, plain, sealed);
+  return sealed;
+}
+
+/** Decrypts a ciphertext that ends with its tag. Returns undefined unless it is authentic. */
 export function openAead(
   cipher: Cipher,
-  { key, nonce, associatedData }: Record<"key" | "nonce" | "associatedData", Uint8Array>,
+  inputs: AeadInputs,
   sealed: Uint8Array,
-): Uint8Array {
-  // Deno releases a decipher only in `final`, so no earlier call may throw.
-  if (sealed.length < TAG_BYTES) throw new Error("the ciphertext is shorter than its tag");
-  // Both ciphers have the same interface, but Node's type declarations overload them separately.
-  const name = cipher as "aes-256-gcm";
-  const decipher = createDecipheriv(name, key, nonce, { authTagLength: TAG_BYTES });
-  decipher.setAAD(associatedData);
-  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-  const { buffer, byteOffset, length } = decipher.update(sealed.subarray(0, -TAG_BYTES));
-  // Both are stream ciphers, so this call only checks the tag.
-  decipher.final();
-  return new Uint8Array(buffer, byteOffset, length);
+): Bytes | undefined {
+  return cipherProvider().open(cipher, inputs, sealed);
 }

@@ -6,11 +6,11 @@
  * stream format of https://github.com/secure-io/sio-go.
  */
 
-import { createCipheriv, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { concat } from "@std/bytes/concat";
 import { KeyedQueue } from "./async/keyed_queue.ts";
 import { S3Error } from "./errors.ts";
-import { type Cipher, openAead, TAG_BYTES } from "./aead.ts";
+import { type Cipher, openAead, sealAead, TAG_BYTES } from "./aead.ts";
 
 const SALT_BYTES = 32;
 const HEADER_BYTES = SALT_BYTES + 1 + 8;
@@ -45,12 +45,10 @@ export async function encryptBody(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const header = Uint8Array.from(randomBytes(HEADER_BYTES));
   header[SALT_BYTES] = REPLY_ALGORITHM;
-  const stream = streamOf(await openHeader(header, password));
-  const sealed = split(plaintext, FRAGMENT_BYTES).flatMap((fragment, at, all) => {
-    const cipher = createCipheriv(stream.cipher, stream.key, stream.nonce(at + 1));
-    cipher.setAAD(stream.associatedData(at === all.length - 1));
-    return [cipher.update(fragment), cipher.final(), cipher.getAuthTag()];
-  });
+  const { cipher, inputsOf } = streamOf(await openHeader(header, password));
+  const sealed = split(plaintext, FRAGMENT_BYTES).map((fragment, at, all) =>
+    sealAead(cipher, inputsOf(at, all.length), fragment)
+  );
   return concat([header, ...sealed]);
 }
 
@@ -63,16 +61,14 @@ export async function decryptBody(message: Uint8Array, password: string): Promis
 
 /** Decrypts the fragments of a stream whose key and 8-byte nonce are known. */
 export function decryptFragments(bytes: Uint8Array, streamKey: StreamKey): Uint8Array {
-  const { cipher, key, nonce, associatedData } = streamOf(streamKey);
-  const fragments = split(bytes, FRAGMENT_BYTES + TAG_BYTES);
-  try {
-    return concat(fragments.map((fragment, at) => {
-      const data = associatedData(at === fragments.length - 1);
-      return openAead(cipher, { key, nonce: nonce(at + 1), associatedData: data }, fragment);
-    }));
-  } catch {
-    throw undecryptable();
-  }
+  const { cipher, inputsOf } = streamOf(streamKey);
+  return concat(
+    split(bytes, FRAGMENT_BYTES + TAG_BYTES).map((fragment, at, all) => {
+      const plain = openAead(cipher, inputsOf(at, all.length), fragment);
+      if (plain === undefined) throw undecryptable();
+      return plain;
+    }),
+  );
 }
 
 /** Derives the key of a message from its header. */
@@ -83,19 +79,19 @@ async function openHeader(header: Uint8Array<ArrayBuffer>, password: string): Pr
   return { cipher: algorithm.cipher, key, noncePrefix: header.subarray(SALT_BYTES + 1) };
 }
 
-function streamOf({ cipher: name, key, noncePrefix }: StreamKey) {
-  // Both ciphers have the same interface, but Node's type declarations overload them separately.
-  const cipher = name as "aes-256-gcm";
+function streamOf({ cipher, key, noncePrefix }: StreamKey) {
   const nonce = (counter: number) => {
     const bytes = concat([noncePrefix, new Uint8Array(4)]);
     new DataView(bytes.buffer).setUint32(8, counter, true);
     return bytes;
   };
-  const empty = createCipheriv(cipher, key, nonce(0), { authTagLength: TAG_BYTES });
-  empty.final();
-  const tag = empty.getAuthTag();
-  const associatedData = (isLast: boolean) => Uint8Array.of(isLast ? 0x80 : 0, ...tag);
-  return { cipher, key, nonce, associatedData };
+  const empty = new Uint8Array();
+  const tag = sealAead(cipher, { key, nonce: nonce(0), associatedData: empty }, empty);
+  const inputsOf = (at: number, fragments: number) => {
+    const associatedData = Uint8Array.of(at === fragments - 1 ? 0x80 : 0, ...tag);
+    return { key, nonce: nonce(at + 1), associatedData };
+  };
+  return { cipher, inputsOf };
 }
 
 async function deriveKey(

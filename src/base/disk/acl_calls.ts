@@ -1,5 +1,5 @@
 /**
- * Reads and writes ACLs, for which Deno has no call. This is the only module that may call
+ * Reads and writes ACLs, for which Deno has no call. Only this module and the cipher's may call
  * native code, which scripts/lint/native_code.ts enforces.
  *
  * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as

@@ -1,9 +1,11 @@
 /**
  * Checks everything except the disk: versions, port, certificate, open file limit, memory,
- * credentials, config file and access to ACLs, and the versions of the Linux kernel and glibc.
+ * credentials, config file, access to ACLs and the cipher, and the versions of the Linux kernel and
+ * glibc.
  */
 
 import { devNull } from "node:os";
+import { cipherProvider } from "../../base/aead.ts";
 import { describeUnreadAcls } from "../../base/disk/file_access.ts";
 import { MiB } from "../../base/limits.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
@@ -28,7 +30,7 @@ const OPEN_FILES_ENOUGH = 4096;
 const MEMORY_BYTES_ENOUGH = 256 * MiB;
 /** The first kernel with getrandom(2), without which the TLS library aborts the process. */
 const KERNEL_MIN = "3.17";
-/** The newest symbol version that Deno 2.9.6 links to, as `objdump -T` shows. */
+/** The newest symbol version that Deno links to, as `objdump -T` shows. */
 const GLIBC_MIN = "2.27";
 
 /** `isInUse` says that a server is running on the data directory, so a busy port is expected. */
@@ -46,6 +48,7 @@ export async function examineMachine(
     await examineOpenFiles(),
     examineMemory(),
     examineAcls(),
+    describeCipher(),
   ];
 }
 
@@ -61,6 +64,12 @@ function examineAcls(): Finding {
   const { ok, note } = about("ACLs");
   const unread = describeUnreadAcls();
   return unread ? note(unread) : ok("the POSIX ACLs of files are read and preserved");
+}
+
+/** Deno's ciphers are slower, but no reason for attention. */
+function describeCipher(): Finding {
+  const { name, obstacle } = cipherProvider();
+  return about("cipher").ok(obstacle ? `${name}, which is slower than OpenSSL: ${obstacle}` : name);
 }
 
 /** Checks the port by binding it briefly. */

@@ -68,10 +68,8 @@ function openPackage(bytes: Uint8Array, key: Uint8Array, sequence: number): Uint
   const nonce = Uint8Array.from(bytes.subarray(NONCE_AT, HEADER_BYTES));
   const view = new DataView(nonce.buffer);
   view.setUint32(8, view.getUint32(8, true) ^ sequence, true);
-  try {
-    const associatedData = bytes.subarray(0, NONCE_AT);
-    return openAead(cipher, { key, nonce, associatedData }, bytes.subarray(HEADER_BYTES));
-  } catch (cause) {
-    throw new Error("its encrypted content is corrupt", { cause });
-  }
+  const associatedData = bytes.subarray(0, NONCE_AT);
+  const plain = openAead(cipher, { key, nonce, associatedData }, bytes.subarray(HEADER_BYTES));
+  if (plain === undefined) throw new Error("its encrypted content is corrupt");
+  return plain;
 }

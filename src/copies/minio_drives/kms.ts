@@ -161,7 +161,9 @@ function unsealDataKey(
     const { isChaCha, iv, nonce, bytes } = parseSealedKey(sealed);
     const key = isChaCha ? hChaCha20(master, iv) : hmac(master, iv);
     const cipher = isChaCha ? "chacha20-poly1305" : "aes-256-gcm";
-    return openAead(cipher, { key, nonce, associatedData: encodeContext(context) }, bytes);
+    const plain = openAead(cipher, { key, nonce, associatedData: encodeContext(context) }, bytes);
+    if (plain === undefined) throw new Error("the sealed key is not authentic");
+    return plain;
   } catch (cause) {
     throw new MissingKey(
       `the key "${keyId}" does not decrypt it: set MINIO_KMS_SECRET_KEY to MinIO's value`,

@@ -9,23 +9,19 @@
  * A chunk therefore decrypts only at its own position in its own object, and a range read needs
  * only the chunks that it overlaps. An object that is not multipart has a single part. One
  * substitution is not detected: a chunk from an earlier attempt at the same part of the same
- * upload.
- *
- * WebCrypto is used because it runs off the main thread, and takes a third of the time of
- * node:crypto. Larger chunks are no faster.
+ * upload. Larger chunks are no faster.
  */
 
-import { Semaphore } from "../../base/async/semaphore.ts";
+import { cipherProvider, TAG_BYTES } from "../../base/aead.ts";
 import type { ByteRange } from "../object_store.ts";
 
 export const CHUNK_BYTES = 64 * 1024;
 const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 const CHUNK_EXTRA_BYTES = NONCE_BYTES + TAG_BYTES;
 export const TRAILER_BYTES = 384;
 
-/** Limits the chunks that this thread has in WebCrypto, which holds two more buffers for each. */
-const turns = new Semaphore(32);
+/** The 32 bytes of a key, which must not change. */
+export type ChunkKey = Uint8Array<ArrayBuffer>;
 
 /** A part with its plaintext size. */
 export interface PlainPart {
@@ -98,31 +94,24 @@ type ChunkPosition = Pick<Piece, "part" | "index" | "isLast">;
  * ciphertext are returned separately to avoid a copy.
  */
 export async function encryptChunk(
-  key: CryptoKey,
+  key: ChunkKey,
   position: ChunkPosition,
   bytes: Uint8Array<ArrayBuffer>,
 ): Promise<[nonce: Uint8Array<ArrayBuffer>, encrypted: Uint8Array<ArrayBuffer>]> {
-  using _turn = turns.tryAcquire(1) ?? await turns.acquire(1);
-  const iv = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
-  const algorithm = { name: "AES-GCM", iv, additionalData: encodeAad(position) };
-  return [iv, new Uint8Array(await crypto.subtle.encrypt(algorithm, key, bytes))];
+  const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));
+  const inputs = { key, nonce, associatedData: encodeAad(position) };
+  return [nonce, await cipherProvider().sealBulk(inputs, bytes)];
 }
 
 /** Decrypts a chunk. Returns undefined if it fails authentication for this key and position. */
 export async function decryptChunk(
-  key: CryptoKey,
+  key: ChunkKey,
   position: ChunkPosition,
   stored: Uint8Array<ArrayBuffer>,
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
-  using _turn = turns.tryAcquire(1) ?? await turns.acquire(1);
-  const iv = stored.subarray(0, NONCE_BYTES);
-  const algorithm = { name: "AES-GCM", iv, additionalData: encodeAad(position) };
-  try {
-    const bytes = await crypto.subtle.decrypt(algorithm, key, stored.subarray(NONCE_BYTES));
-    return new Uint8Array(bytes);
-  } catch {
-    return undefined;
-  }
+  const nonce = stored.subarray(0, NONCE_BYTES);
+  const inputs = { key, nonce, associatedData: encodeAad(position) };
+  return await cipherProvider().openBulk(inputs, stored.subarray(NONCE_BYTES));
 }
 
 function encodeAad({ part, index, isLast }: ChunkPosition): Uint8Array<ArrayBuffer> {

@@ -6,7 +6,13 @@
 import { freeBytes } from "../../base/bytes.ts";
 import { type ChunkSource, openChunkStream, takeSource } from "../../base/http/chunk_stream.ts";
 import type { ByteRange } from "../object_store.ts";
-import { decryptChunk, type Piece, piecesOf, type PlainPart } from "./chunk_format.ts";
+import {
+  type ChunkKey,
+  decryptChunk,
+  type Piece,
+  piecesOf,
+  type PlainPart,
+} from "./chunk_format.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -14,7 +20,7 @@ export interface EncryptedObject {
   /** The object's name, for error messages. */
   readonly name: string;
   readonly parts: Iterable<PlainPart>;
-  readonly key: CryptoKey;
+  readonly key: ChunkKey;
   /** Called for each chunk that fails its authentication. */
   readonly onDamage?: () => void;
 }

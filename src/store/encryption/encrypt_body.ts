@@ -4,7 +4,7 @@ import { allSettled } from "../../base/async/concurrency.ts";
 import { freeBytes } from "../../base/bytes.ts";
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Body } from "../object_store.ts";
-import { CHUNK_BYTES, encryptChunk } from "./chunk_format.ts";
+import { CHUNK_BYTES, type ChunkKey, encryptChunk } from "./chunk_format.ts";
 
 /** The most plaintext that is encrypted concurrently. */
 const BATCH_BYTES_MAX = 4 * CHUNK_BYTES;
@@ -19,7 +19,7 @@ type Ciphertext = AsyncGenerator<Uint8Array, void, Uint8Array | undefined>;
  */
 export async function* encryptBody(
   body: Body,
-  key: CryptoKey,
+  key: ChunkKey,
   part: number,
   trailer: (size: number) => Uint8Array,
   md5?: Pick<BodyMd5, "take">,

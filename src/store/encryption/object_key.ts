@@ -7,7 +7,7 @@ import {
   type Encryption,
   type EncryptionRequest,
 } from "./encryption.ts";
-import { decryptChunk, encryptChunk } from "./chunk_format.ts";
+import { type ChunkKey, decryptChunk, encryptChunk } from "./chunk_format.ts";
 import { keyNotFound, type MasterKey, type MasterKeys } from "./master_keys.ts";
 import { hasName } from "./merge_keys.ts";
 
@@ -15,12 +15,9 @@ const KEY_BYTES = 32;
 /** The chunk position used for wrapping a key. No object has a part 0, so it cannot collide. */
 const WRAPPED = { part: 0, index: 0, isLast: true } as const;
 
-/** The imported form of each master key and SSE-C key, for as long as its bytes are in use. */
-const wrappingKeys = new WeakMap<Uint8Array, Promise<CryptoKey>>();
-
 /** A data key, and the metadata that holds its wrapped form. */
 export interface ObjectKey {
-  readonly key: CryptoKey;
+  readonly key: ChunkKey;
   readonly encryption: Encryption;
 }
 
@@ -31,7 +28,7 @@ export async function makeObjectKey(
 ): Promise<ObjectKey> {
   const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
   const encryption = await wrapAsRequested(bytes, request, masterKeys);
-  return { key: await importKey(bytes), encryption };
+  return { key: bytes, encryption };
 }
 
 async function wrapAsRequested(
@@ -106,13 +103,13 @@ export async function openObjectKey(
   encryption: Encryption,
   customerKey: CustomerKey | undefined,
   masterKeys: MasterKeys,
-): Promise<CryptoKey> {
+): Promise<ChunkKey> {
   const { keyId } = encryption;
   const keys = customerKey ? [customerKey] : masterKeys.all.filter((key) => hasName(key, keyId));
   const wrapped = Uint8Array.fromBase64(encryption.wrappedKey);
   for (const wrapping of keys) {
-    const bytes = await decryptChunk(await importWrapping(wrapping.bytes), WRAPPED, wrapped);
-    if (bytes !== undefined) return await importKey(bytes);
+    const bytes = await decryptChunk(wrapping.bytes, WRAPPED, wrapped);
+    if (bytes !== undefined) return bytes;
   }
   if (usesMasterKey(encryption)) masterKeys.noteFailure(keyId);
   if (keys.length === 0) throw keyNotFound(keyId);
@@ -158,14 +155,6 @@ async function wrap(
   bytes: Uint8Array<ArrayBuffer>,
   wrapping: Uint8Array<ArrayBuffer>,
 ): Promise<string> {
-  const [nonce, encrypted] = await encryptChunk(await importWrapping(wrapping), WRAPPED, bytes);
+  const [nonce, encrypted] = await encryptChunk(wrapping, WRAPPED, bytes);
   return nonce.toBase64() + encrypted.toBase64(); // the 12-byte nonce needs no base64 padding
-}
-
-function importWrapping(bytes: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
-  return wrappingKeys.getOrInsertComputed(bytes, () => importKey(bytes));
-}
-
-function importKey(bytes: Uint8Array<ArrayBuffer>): Promise<CryptoKey> {
-  return crypto.subtle.importKey("raw", bytes, "AES-GCM", false, ["encrypt", "decrypt"]);
 }

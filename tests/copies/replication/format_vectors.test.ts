@@ -51,8 +51,7 @@ Deno.test("the manual's keys, names and records are those of zs3", () => {
 
 Deno.test("the manual's encrypted multipart object decrypts, and has its hash", async () => {
   const open = async (key: Uint8Array, position, block: Uint8Array) => {
-    const imported = await crypto.subtle.importKey("raw", key, "AES-GCM", false, ["decrypt"]);
-    return Buffer.from(await decryptChunk(imported, position, block));
+    return Buffer.from(await decryptChunk(key, position, block));
   };
   const wrapped = Buffer.from(vectors.wrappedKey, "base64");
   const key = await open(bytesOf("master key"), { part: 0, index: 0, isLast: true }, wrapped);

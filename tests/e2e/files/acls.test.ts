@@ -161,7 +161,9 @@ Deno.test("without --allow-ffi, the server believes the mode", options, async ()
   make(`${root}/file`, 0o600, `u:${eve}:r`);
   await must("PUT", "/share/file", "new");
   assertEquals(readersOf(`${root}/file`), "ann bob");
-  assertMatch(await server.doctor(), /note +ACLs +not read, because .* without --allow-ffi/);
+  const findings = await server.doctor();
+  assertMatch(findings, /note +ACLs +not read, because .* without --allow-ffi/);
+  assertMatch(findings, /ok +cipher +Deno's own, .* without --allow-ffi/);
   const note = /ACLs are not read, because .* without --allow-ffi.*/;
   const printed = server.output.stdout + server.output.stderr;
   assertMatch(printed, note);

@@ -118,6 +118,7 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
     assertEquals(limit.stdout, "4000\n", limit.stderr);
     // Without the entry point, root's group remains and is reported.
     const direct = await container.exec("zs3", "doctor");
+    assertMatch(direct.stdout, /cipher +OpenSSL 3\./);
     assertStringIncludes(direct.stdout, "--run-as cannot drop root's supplementary groups (0)");
   },
 

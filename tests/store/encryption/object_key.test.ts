@@ -1,11 +1,12 @@
 /** Tests how much work the data key of an object needs. */
 
 import { assertEquals } from "@std/assert";
+import { cipherProvider } from "../../../src/base/aead.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { BUCKET, createBucket, put, readText } from "../../contract/object_store/support.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
-Deno.test("an encrypted upload imports only its own key, and decrypts nothing", async () => {
+Deno.test("an encrypted upload decrypts nothing", async () => {
   await using temp = await TempDir.make();
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
   await createBucket(store, BUCKET);
@@ -13,13 +14,12 @@ Deno.test("an encrypted upload imports only its own key, and decrypts nothing", 
   await put(store, "first", "first secret", { encryption });
   const calls = [];
   using spies = new DisposableStack();
-  for (const name of ["importKey", "decrypt"]) {
-    const original = crypto.subtle[name].bind(crypto.subtle);
-    crypto.subtle[name] = (...values) => (calls.push(name), original(...values));
-    spies.defer(() => delete crypto.subtle[name]);
-  }
+  const provider = cipherProvider();
+  const { openBulk } = provider;
+  provider.openBulk = (inputs, sealed) => (calls.push(sealed.length), openBulk(inputs, sealed));
+  spies.defer(() => provider.openBulk = openBulk);
   await put(store, "second", "second secret", { encryption });
-  assertEquals(calls.splice(0), ["importKey"]);
+  assertEquals(calls.splice(0), []);
   assertEquals(await readText(store, "second"), "second secret");
-  assertEquals(calls, ["decrypt", "importKey", "decrypt"]);
+  assertEquals(calls, [48, 29], "the data key, and the only chunk");
 });

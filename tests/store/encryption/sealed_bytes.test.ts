@@ -20,7 +20,7 @@ import { md5, patternBytes } from "../../support/bytes.ts";
 const CHUNK_EXTRA = 28;
 const OBJECT_KEY = { kind: "AES256", keyId: "a".repeat(64), wrappedKey: "w".repeat(80) } as const;
 
-const key = await newKey();
+const key = newKey();
 const empty = new Uint8Array();
 
 for (const size of [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES + 7]) {
@@ -153,7 +153,7 @@ Deno.test("a moved, missing or foreign chunk is detected", async () => {
   const [a = empty, b = empty, c = empty] = [0, 1, 2].map((index) =>
     stored.subarray(index * chunk, (index + 1) * chunk)
   );
-  const others = await seal(patternBytes(size), 1, await newKey());
+  const others = await seal(patternBytes(size), 1, newKey());
   const ofOtherPart = await seal(patternBytes(size), 2);
   const cases = {
     "swapped": [b, a, c],
@@ -218,11 +218,8 @@ Deno.test("the parts of stored bytes are found without an index", async () => {
   }
 });
 
-function newKey(): Promise<CryptoKey> {
-  return crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, false, [
-    "encrypt",
-    "decrypt",
-  ]);
+function newKey(): Uint8Array {
+  return crypto.getRandomValues(new Uint8Array(32));
 }
 
 /** Encrypts the bytes, fed in pieces that are not aligned with chunks. */

@@ -5,9 +5,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createCipheriv, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import { openAead } from "../../../base/aead.ts";
+import { openAead, sealAead } from "../../../base/aead.ts";
 import { deriveScryptKey } from "../../../base/hashes/scrypt.ts";
 
 /** The encrypted data key. Both fields are base64. */
@@ -31,11 +31,9 @@ export function newDataKey(): Uint8Array {
  */
 export function seal(key: Uint8Array, text: string, purpose: string): string {
   const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(
-    new TextEncoder().encode(purpose),
-  );
-  const sealed = [nonce, cipher.update(text, "utf8"), cipher.final(), cipher.getAuthTag()];
-  return new Uint8Array(sealed.flatMap((part) => [...part])).toBase64({ alphabet: "base64url" });
+  const inputs = { key, nonce, associatedData: Buffer.from(purpose) };
+  const sealed = sealAead("aes-256-gcm", inputs, Buffer.from(text));
+  return Buffer.concat([nonce, sealed]).toBase64({ alphabet: "base64url" });
 }
 
 /** Decrypts the output of `seal`. Returns undefined if the key, purpose or ciphertext is wrong. */
@@ -43,8 +41,9 @@ export function unseal(key: Uint8Array, sealed: string, purpose: string): string
   try {
     const bytes = Uint8Array.fromBase64(sealed, { alphabet: "base64url" });
     const nonce = bytes.subarray(0, NONCE_BYTES);
-    const inputs = { key, nonce, associatedData: new TextEncoder().encode(purpose) };
-    return Buffer.from(openAead("aes-256-gcm", inputs, bytes.subarray(NONCE_BYTES))).toString();
+    const inputs = { key, nonce, associatedData: Buffer.from(purpose) };
+    const plain = openAead("aes-256-gcm", inputs, bytes.subarray(NONCE_BYTES));
+    return plain && Buffer.from(plain).toString();
   } catch {
     return undefined;
   }

@@ -5,10 +5,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createCipheriv, randomBytes } from "node:crypto";
-import { openAead, TAG_BYTES } from "../../../base/aead.ts";
-import { freeBytes } from "../../../base/bytes.ts";
-import { KiB } from "../../../base/limits.ts";
+import { randomBytes } from "node:crypto";
+import { openAead, sealAead, TAG_BYTES } from "../../../base/aead.ts";
 import { deriveKey } from "./recovery_key.ts";
 
 const CIPHER = "chacha20-poly1305";
@@ -16,8 +14,6 @@ const VERSION = 1;
 const SALT_BYTES = 32;
 const HEADER_BYTES = 1 + SALT_BYTES;
 const NONCE = new Uint8Array(12);
-/** The input of one cipher call, which spares a second buffer of the record's size. */
-const SLICE_BYTES = 128 * KiB;
 
 export const RECORD_OVERHEAD_BYTES = HEADER_BYTES + TAG_BYTES;
 
@@ -31,19 +27,11 @@ export function sealRecord(
 ): Buffer<ArrayBuffer> {
   const salt = randomBytes(SALT_BYTES);
   const key = deriveKey(recoveryKey, "record", salt);
-  const cipher = createCipheriv(CIPHER, key, NONCE, { authTagLength: TAG_BYTES })
-    .setAAD(associatedDataOf(context), { plaintextLength: content.length });
   const record = Buffer.alloc(content.length + RECORD_OVERHEAD_BYTES);
   record[0] = VERSION;
-  let at = 1 + salt.copy(record, 1);
-  for (let start = 0; start < content.length; start += SLICE_BYTES) {
-    const slice = cipher.update(content.subarray(start, start + SLICE_BYTES));
-    at += slice.copy(record, at);
-    // A shorter slice may share its buffer with others.
-    if (slice.length === SLICE_BYTES) freeBytes(slice as Buffer<ArrayBuffer>);
-  }
-  at += cipher.final().copy(record, at);
-  cipher.getAuthTag().copy(record, at);
+  salt.copy(record, 1);
+  const inputs = { key, nonce: NONCE, associatedData: associatedDataOf(context) };
+  sealAead(CIPHER, inputs, content, record.subarray(HEADER_BYTES));
   return record;
 }
 
@@ -56,11 +44,7 @@ export function openRecord(
   if (record.length < RECORD_OVERHEAD_BYTES || record[0] !== VERSION) return undefined;
   const key = deriveKey(recoveryKey, "record", record.subarray(1, HEADER_BYTES));
   const inputs = { key, nonce: NONCE, associatedData: associatedDataOf(context) };
-  try {
-    return openAead(CIPHER, inputs, record.subarray(HEADER_BYTES));
-  } catch {
-    return undefined;
-  }
+  return openAead(CIPHER, inputs, record.subarray(HEADER_BYTES));
 }
 
 function associatedDataOf(context: string): Buffer {

@@ -4,9 +4,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createCipheriv, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { openAead } from "../../../base/aead.ts";
+import { openAead, sealAead, TAG_BYTES } from "../../../base/aead.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
@@ -221,14 +221,14 @@ async function findEnvelope(
 
 function encrypt({ masterKeys: _, ...state }: ServerState, { key, wrapped }: StateKey): Envelope {
   const nonce = randomBytes(12);
-  const cipher = createCipheriv("aes-256-gcm", key, nonce);
-  const data = Buffer.concat([cipher.update(encodeDocument(state)), cipher.final()]);
+  const inputs = { key, nonce, associatedData: Buffer.of() };
+  const sealed = sealAead("aes-256-gcm", inputs, encodeDocument(state));
   return {
     format: FORMAT,
     keys: wrapped,
     nonce: nonce.toString("base64"),
-    tag: cipher.getAuthTag().toString("base64"),
-    data: data.toString("base64"),
+    tag: sealed.subarray(-TAG_BYTES).toBase64(),
+    data: sealed.subarray(0, -TAG_BYTES).toBase64(),
   };
 }
 
@@ -237,7 +237,7 @@ function decrypt({ nonce, tag, data }: Envelope, key: Uint8Array): Uint8Array {
   try {
     const inputs = { key, nonce: Buffer.from(nonce, "base64"), associatedData: Buffer.of() };
     const sealed = Buffer.concat([Buffer.from(data, "base64"), Buffer.from(tag, "base64")]);
-    return openAead("aes-256-gcm", inputs, sealed);
+    return openAead("aes-256-gcm", inputs, sealed) ?? new Uint8Array();
   } catch {
     return new Uint8Array();
   }
