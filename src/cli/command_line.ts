@@ -9,7 +9,7 @@ import { checkDataDir } from "../server/deployments/required_data_dir.ts";
 import { limitMemory } from "../server/memory/limit_memory.ts";
 import { withVolumeFolder } from "./open_volume.ts";
 import { runCommand } from "./run_command.ts";
-import { checkRuntime } from "./runtime.ts";
+import { checkRuntime, findRuntimeWarning } from "./runtime.ts";
 import { loadWithService } from "./service_settings.ts";
 
 export interface CommandLine {
@@ -44,7 +44,7 @@ export async function parseCommandLine(args: readonly string[]): Promise<Command
     if (command === "serve") {
       const serveIn = async (loaded: Loaded): Promise<number> => {
         const notice = await describeNodeDir(given.config.dataDir, loaded.config);
-        return await serve({ prepare: () => prepare(loaded), load, notice });
+        return await serve({ prepare: () => prepare(withRuntimeWarning(loaded)), load, notice });
       };
       return await serveIn(chosen).catch(async (error) => {
         // Nodes that start concurrently in a new folder all choose `data`, and only one locks it.
@@ -57,6 +57,13 @@ export async function parseCommandLine(args: readonly string[]): Promise<Command
     return await runCommand(command, { ...loaded, config: await withVolumeFolder(loaded.config) });
   };
   return { dataDir, run };
+}
+
+function withRuntimeWarning(loaded: Loaded): Loaded {
+  const warning = findRuntimeWarning();
+  if (warning === undefined) return loaded;
+  const { config } = loaded;
+  return { ...loaded, config: { ...config, warnings: [...config.warnings, warning] } };
 }
 
 /** Returns whether the port decides between `data` and `data-PORT`. */

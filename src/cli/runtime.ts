@@ -13,7 +13,10 @@ const OLDEST = [2, 9] as const;
  */
 export const DENO_VERSION = "2.9.10";
 
-/** The first release without the roots of RUSTSEC-2026-0381 and RUSTSEC-2026-0382. */
+/**
+ * The first release without known holes in TLS. Earlier ones trust the roots of RUSTSEC-2026-0381
+ * and RUSTSEC-2026-0382, do not verify a certificate of X.509 version 1, or have a faulty rustls.
+ */
 const FIRST_SAFE = "2.9.10";
 
 /** Returns a warning if zs3 runs on this Deno version only with a known fault. */

@@ -207,12 +207,8 @@ export async function send(
   options: ServerRequest & { readonly isLocal: boolean },
 ): Promise<ServerResponse> {
   const { url, method, headers, isLocal, body, timeoutMs = IDLE_TIMEOUT_MS } = options;
-  const { checkPublicServer } = await import("../../base/http/certificate_chain.ts");
-  const verification = isLocal
-    ? { rejectUnauthorized: false }
-    : { rejectUnauthorized: true, checkServerIdentity: checkPublicServer };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const sent = openRequest(url, { method, headers, ...verification });
+    const sent = openRequest(url, { method, headers, rejectUnauthorized: !isLocal });
     sent.on("response", resolve).on("error", reject);
     sent.setTimeout(timeoutMs, () => sent.destroy(new Error("the request timed out")));
     sent.end(body);

@@ -7,8 +7,7 @@
 import http from "node:http";
 import https from "node:https";
 import { Readable } from "node:stream";
-import { checkServerIdentity, createSecureContext, getCACertificates } from "node:tls";
-import { findChainError, parseCertificates } from "../../base/http/certificate_chain.ts";
+import { createSecureContext, getCACertificates } from "node:tls";
 import { openRequest } from "../../base/http/open_request.ts";
 import {
   type DirectClientOptions,
@@ -76,15 +75,8 @@ export class BlockClient implements Disposable {
 /** Returns the options that verify a peer as strictly as `fetch` does, against the same roots. */
 function verification(caCerts: readonly string[]): https.AgentOptions {
   const ca = [...getCACertificates("default"), ...caCerts];
-  const roots = ca.flatMap(parseCertificates);
-  return {
-    rejectUnauthorized: true,
-    maxCachedSessions: 0, // A resumed session would skip the check below.
-    // A shared context parses the certificates once, instead of for every connection.
-    secureContext: createSecureContext({ ca }),
-    checkServerIdentity: (host, peer) =>
-      findChainError(peer, roots) ?? checkServerIdentity(host, peer),
-  };
+  // A shared context parses the certificates once, instead of for every connection.
+  return { rejectUnauthorized: true, secureContext: createSecureContext({ ca }) };
 }
 
 /** Converts a response. Any status other than 200 is an error of the protocol, and gets no body. */

@@ -9,7 +9,7 @@ import type http from "node:http";
 import { pipeline } from "node:stream/promises";
 import { readBytes } from "../../base/http/read_bytes.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
-import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
+import { listPublicRoots } from "../../base/http/public_roots.ts";
 import { loadHttp, loadHttps } from "../../base/http/node_network.ts";
 import { openRequest } from "../../base/http/open_request.ts";
 import { hostOf } from "../../base/http/this_machine.ts";
@@ -506,9 +506,8 @@ function openAgent(server: URL, isInsecure: boolean): http.Agent {
   const options = { keepAlive: true, proxyEnv: findProxyEnv(server) };
   return server.protocol === "http:" ? new (loadHttp().Agent)(options) : new (loadHttps().Agent)({
     ...options,
-    ca: listPublicRoots().map(String),
+    ca: listPublicRoots(),
     rejectUnauthorized: !isInsecure,
-    checkServerIdentity: checkPublicServer,
   });
 }
 

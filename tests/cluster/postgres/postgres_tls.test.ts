@@ -220,5 +220,7 @@ Deno.test({
       await expect("refused", verifying("verify-full", "namesake"));
       await expect("tls", urlOf("postgres", "sslmode=require"));
     }
+    await serve(chains[0]);
+    await expect("tls", verifying("verify-ca", "root"));
   });
 });

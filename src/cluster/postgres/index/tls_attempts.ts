@@ -2,11 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
-import {
-  findChainError,
-  listPublicRoots,
-  parseCertificates,
-} from "../../../base/http/certificate_chain.ts";
+import { listPublicRoots } from "../../../base/http/public_roots.ts";
 import { readTextFile } from "../../../base/text.ts";
 import type { TlsSettings } from "./address.ts";
 
@@ -33,13 +29,10 @@ function verification(settings: TlsSettings): ConnectionOptions {
     if (mode === "verify-ca") throw new Error("sslmode=verify-ca needs sslrootcert=FILE");
     return { rejectUnauthorized: false };
   }
-  const roots = ca === undefined ? listPublicRoots() : parseCertificates(ca);
   return {
     rejectUnauthorized: true,
-    ca: ca ?? roots.map(String),
-    checkServerIdentity: (host, peer) =>
-      findChainError(peer, roots) ??
-        (mode === "verify-full" ? checkServerIdentity(host, peer) : undefined),
+    ca: ca ?? listPublicRoots(),
+    checkServerIdentity: mode === "verify-full" ? checkServerIdentity : () => undefined,
   };
 }
 
