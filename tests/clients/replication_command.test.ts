@@ -108,7 +108,7 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
       });
     const added = await run("add", "photos", `--to=${url}`, "--deletions", "--bandwidth=500M");
     assertEquals(added.output.includes("does not support tags"), !isFull, added.output);
-    assertMatch(added.output, /evicted and expired objects are deleted on the target too/);
+    assertMatch(added.output, /expired and evicted objects stay on the target/);
     const { output: list } = await run("list");
     assertMatch(list, new RegExp(`photos +${url} +\\(all\\) +copied +524 MB/s`));
     assert(!(await run("list", "--json")).output.includes(target.secretKey));

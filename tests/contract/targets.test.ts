@@ -90,6 +90,14 @@ for (const kind of [...TARGET_KINDS, SEALED_KIND, ...LINE_KINDS]) {
         await source.send("HEAD", "/photos/before/file");
         return await assertVerified();
       }
+      if (!kind.holdsVersions) {
+        assertMatch((await world.verify("--delete-extra")).output, /^nothing was deleted/);
+        await assertVerified();
+        // Only a deletion through S3 removes the copy.
+        await source.must("PUT", "/photos/before/file", "again");
+        await source.must("DELETE", "/photos/before/file");
+        return await assertVerified();
+      }
       assertMatch(await assertFound(["before/file"]), /^extra: .* --delete-extra/m);
       assertMatch(
         (await world.verify("--delete-extra")).output,

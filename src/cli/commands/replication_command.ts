@@ -8,11 +8,6 @@ import { shell } from "../../base/shell.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
 import { StartError } from "../../base/start_error.ts";
-import {
-  describeUnprotected,
-  findUnprotected,
-  withRules,
-} from "../../copies/replication/targets/rule_changes.ts";
 import { idOfName } from "../../copies/replication/targets/target_store.ts";
 import {
   type Capabilities,
@@ -47,6 +42,8 @@ import { runWaitCommand } from "./wait_command.ts";
 
 const TEMPORARY =
   "the credentials are temporary: run this command with new ones before they expire";
+const OVERRIDDEN = "this rule has no effect, because a wider one has a higher priority: " +
+  "zs3 replication list shows the rules";
 const ENCRYPTED = "the copy is encrypted: zs3 replication sheet prints its recovery key";
 const KEEP_ELSEWHERE = [
   "a restore needs the following, so keep it somewhere other than this server:",
@@ -128,7 +125,6 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const { target, ...rule } = remote;
   const { excluded, included, takesOver, encrypts } = config.wholeServer ?? {};
   const shortening = await confirmShortening(transfer, remote);
-  const overridden = await reportOverriding(transfer, remote);
   const path = findLocalPath(target);
   using _request = path === undefined ? undefined : openMirrorRequest(path);
   const access = path === undefined ? { ...target, takesOver } : { url: path };
@@ -146,7 +142,7 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const isDown = !path && config.wholeServer !== undefined && added.target.state === "down";
   const lines = path === undefined ? remoteLines(added, remote) : mirrorLines(added, path, config);
   if (isDown) lines.push(...problemLines(added.target, style));
-  if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening, overridden }));
+  if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening }));
   else for (const line of lines) if (line) print(line);
   const { sheet = [], hasNewKey } = added;
   if (config.check.isJson) return isDown ? 1 : 0;
@@ -199,26 +195,6 @@ async function confirmShortening(
   throw new StartError("nothing was changed");
 }
 
-/**
- * Shows the other prefixes whose deletions a new rule starts to copy, because it outranks their own
- * rules. Returns those prefixes if there are any.
- */
-async function reportOverriding(
-  { config, print }: Transfer,
-  { target, prefix, copiesDeletions }: RemoteConfig,
-): Promise<string[] | undefined> {
-  if (prefix === undefined || !copiesDeletions || config.wholeServer) return undefined;
-  const { targets } = await readOverview(config);
-  const rules = targets.find(({ id }) => id === idOfName(target.url))?.rules ?? [];
-  const changed = withRules(rules, [{ prefix, copiesDeletions }], "", []);
-  const overridden = findUnprotected(rules, changed).filter((it) => it !== prefix);
-  if (overridden.length === 0) return undefined;
-  if (config.check.isJson) return overridden;
-  print("this rule overrides narrower ones:");
-  for (const it of overridden) print(`  ${oneLine(describeUnprotected(it))}`);
-  return overridden;
-}
-
 /** Returns the past at a URL, which several buckets or a removed target may have left there. */
 function findKeptPast(overview: Overview, id: string): KeptPast | undefined {
   const { targets, serverTargets, removedPast } = overview;
@@ -268,9 +244,12 @@ function remoteLines(added: AddedTarget, remote: RemoteConfig): (string | false)
   if (remote.target.sessionToken !== undefined) notes.push(TEMPORARY);
   if ("rules" in target) {
     const deletions = target.rules.some(({ copiesDeletions }) => copiesDeletions)
-      ? "deletions are copied, so evicted and expired objects are deleted on the target too"
+      ? "deletions are copied, but expired and evicted objects stay on the target"
       : "deletions are not copied: add --deletions to copy them";
-    return [`${target.bucket} ${started}`, deletions, ...notes];
+    const isOverridden = target.rules.some(({ id, prefix }) =>
+      prefix === remote.prefix && target.overriddenRules?.includes(id)
+    );
+    return [`${target.bucket} ${started}`, isOverridden ? OVERRIDDEN : deletions, ...notes];
   }
   return [
     `the server ${started}`,

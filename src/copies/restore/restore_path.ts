@@ -6,7 +6,12 @@ import { NO_LINKS_RECORDED, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts
 import type { Store } from "../../store/store.ts";
 import { LATEST_MS, predatesLinks } from "../replication/past/bucket_past.ts";
 import type { Policy } from "./plan/plan_step.ts";
-import type { Emit, FolderRequest, RestoreReport } from "./plan/restore_contract.ts";
+import {
+  type Emit,
+  type FolderRequest,
+  type RestoreReport,
+  RETURNS_REMOVED,
+} from "./plan/restore_contract.ts";
 import type { Offer, Task, Writer } from "./plan/task.ts";
 import { RemovedFiles } from "./removed_files.ts";
 import { withRemovedFolders } from "./removed_folders.ts";
@@ -57,6 +62,7 @@ export async function restorePath(options: PathRestore, begun?: Restore): Promis
   // These files come last, because the removal of later files may free their names.
   await restore.run(withAliasDoubts(run), displaced, (listed) => [taskOf(run, listed)]);
   if (!isOneFile) await remarkOnRecords(run);
+  if (isDryRun && mayReturnRemoved(run)) await emit?.({ kind: "remark", message: RETURNS_REMOVED });
   await tree.makeLinks();
   for (const message of run.omitted?.describe(bucket) ?? []) {
     await emit?.({ kind: "remark", message });
@@ -154,6 +160,11 @@ async function remarkOnRecords({ request, sources, emit }: Run): Promise<void> {
   if (predatesLinks(records[0], request.atMs ?? Infinity)) {
     await emit?.({ kind: "remark", message: NO_LINKS_RECORDED });
   }
+}
+
+function mayReturnRemoved({ sources, restore }: Run): boolean {
+  return restore.totals.added > 0 &&
+    sources.all.some(({ url, reader }) => reader?.returnsRemoved && url in restore.sources);
 }
 
 /** Enters what the copies lack, fails if the path matched nothing, and returns the report. */

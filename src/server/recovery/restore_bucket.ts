@@ -6,6 +6,7 @@ import type { ImportRun } from "../../copies/import/import_report.ts";
 import { newBucket } from "../../copies/import/remote_source.ts";
 import type { RemoteBucket } from "../../copies/remote/remote_bucket.ts";
 import type { CopiedBucket } from "../../copies/restore/restore_buckets.ts";
+import { RETURNS_REMOVED } from "../../copies/restore/plan/restore_contract.ts";
 import { openWholeBucketCopy } from "../../copies/restore/sources/remote_copies.ts";
 import { readStorageSettings } from "./remote_settings.ts";
 
@@ -28,8 +29,7 @@ export async function describeBucketCopy(
   const settings = { ...found.settings, ...(retention && { lock: JSON.stringify(null) }) };
   if (retention) print("the target's default retention protects the copy, and is not restored");
   print(
-    "the target of a single bucket also returns the files that were deleted or renamed by hand. " +
-      "It has no manifest, so completeness is not verified",
+    `${RETURNS_REMOVED}. It has no manifest, so completeness is not verified`,
   );
   const open = () => openWholeBucketCopy(remote, name, found);
   return { info: newBucket(name, { ...found, settings }), copy: { url, open } };

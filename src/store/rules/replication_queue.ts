@@ -100,6 +100,7 @@ export function withReplication<Blob, Answer>(
       mayPromote,
       isNoncurrent: kind === undefined,
       removesVersion: change.remove !== undefined,
+      isExpiry: cause.by === "lifecycle",
     });
     if (entries.length === 0) return decision;
     return { answer, change: { ...change, events: change.events?.concat(entries) ?? entries } };
@@ -108,13 +109,14 @@ export function withReplication<Blob, Answer>(
 
 /**
  * Returns one event for each target that needs the change. Mirrors and server-wide targets record
- * the whole history of a key, so they also need all deletions, and `isNoncurrent` changes.
+ * the whole history of a key, so they also need all deletions, and `isNoncurrent` changes. Any
+ * other target gets no deletion by a lifecycle rule or an eviction, for which `isExpiry` is set.
  */
 export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
   { kind, timeMs, size, replacedMs, unseenMs, writtenMs, versionId, movedTo }: QueueEntry,
-  { mayPromote = false, isNoncurrent = false, removesVersion = false } = {},
+  { mayPromote = false, isNoncurrent = false, removesVersion = false, isExpiry = false } = {},
 ): NewEvent[] {
   const events: NewEvent[] = [];
   for (const target of targetsOf(settings)) {
@@ -127,7 +129,7 @@ export function newEntries(
       const text = [kind, timeMs, size, replacedMs, unseenMs].join(" ").trimEnd();
       events.unshift({ target: COUNTED_TARGET, text });
     }
-    const takesDeletions = rule.copiesDeletions || hasHistory;
+    const takesDeletions = hasHistory || (rule.copiesDeletions && !isExpiry);
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;

@@ -394,7 +394,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await sees(UNPROTECTED);
   });
 
-  await step("a wider rule asks before it overrides one without deletions", async () => {
+  await step("a rule asks before it starts to delete, and spares narrower ones", async () => {
     await user.open("replication", "keep/");
     assertNotMatch(await user.text(), /overridden/);
     await press("Add rule");
@@ -403,14 +403,14 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await fill("Target access key", ROOT.accessKeyId);
     await fill("Target secret key", ROOT.secretAccessKey);
     await fill("When an object is deleted", "true");
-    await fill("Key prefix", "ke");
+    await fill("Key prefix", "keep/old/");
     await press("Add");
-    await sees(UNPROTECTED);
-    await addRule({ prefix: "key/", copiesDeletions: false });
+    await sees("Deleting an object that starts with keep/old/ will then permanently delete");
     await press("Continue");
-    await sees("Deleting an object that starts with key/");
-    await press("Continue");
-    await sees("Keys that start with keep/, without deletions (overridden by a rule above)");
+    await sees("Keys that start with keep/old/, with deletions");
+    await addRule({ prefix: "ke", copiesDeletions: true });
+    await user.open("replication", "Keys that start with ke, with deletions");
+    assertNotMatch(await user.text(), /overridden/);
   });
 
   await step("adding a paused target again names the rules that resume", async () => {

@@ -72,7 +72,7 @@ test("the endpoints add, report, verify and remove a target", async () => {
   const verify = async (query: string) =>
     (await call(source, `GET /_zs3/replication/verify?bucket=photos${query}`)).json();
   assertObjectMatch(await verify(""), { differences: [{ key: "a", kind: "missing" }], next: "a" });
-  assertObjectMatch(await verify("&after=a"), { differences: [{ key: "b", kind: "extra" }] });
+  assertEquals((await verify("&after=a")).differences, []);
 
   await target.inject({ fault: "ServiceUnavailable" });
   await call(source, "PUT /photos/c", "3");

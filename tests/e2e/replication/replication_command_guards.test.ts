@@ -47,19 +47,29 @@ async function openWorld(files = 0) {
   };
 }
 
+async function listFiles({ listCopies }): Promise<string[]> {
+  return (await listCopies()).flatMap((key) => /^photos\/(.+)/.exec(key)?.[1] ?? []);
+}
+
 Deno.test("--delete-extra spares what a restore or an empty server still needs", async (t) => {
   await using world = await openWorld(4);
   const { run, target, url, folder } = world;
-  await run("add", "photos", `--to=${url}`, "--deletions");
+  await run("add", "--all", `--to=${url}`, "--deletions");
   await world.settle();
   const prune = (...flags: string[]) => run("verify", "photos", "--delete-extra", ...flags);
+  const remove = (names: string) => {
+    for (const name of names) Deno.removeSync(`${folder}/${name}`);
+    return world.settle();
+  };
 
   await t.step("during a restore, and after it was canceled", async () => {
-    for (const name of "012") Deno.removeSync(`${folder}/${name}`);
+    await remove("012");
     const started = Promise.withResolvers<void>();
     const gate = Promise.withResolvers<void>();
     target.faults.add(async (request, next) => {
-      if (request.method !== "GET" || !/^\d$/.test(request.key) || "tagging" in request.query) {
+      if (
+        request.method !== "GET" || !/^photos\/\d$/.test(request.key) || "tagging" in request.query
+      ) {
         return await next(request);
       }
       started.resolve();
@@ -84,29 +94,31 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
     await world.settle();
   });
 
-  await t.step("on an empty server, and on one that never had the objects", async () => {
-    await using other = await startSource({ dataDir: `${world.path}/new`, buckets: ["photos"] });
-    await other.replication(target, "add", "photos", `--to=${url}`, "--deletions");
-    const pruneOther = () => other.replication(target, "verify", "photos", "--delete-extra");
-    assertMatch((await pruneOther()).output, /is empty on this server, and another server/);
-    await other.must("PUT", "/photos/new", "new");
-    assertMatch((await pruneOther()).output, /because another server/);
-    await other.must("DELETE", "/photos/new");
-    await untilCopied(other);
-    assertEquals(await world.listCopies(), [..."0123"]);
-  });
-
   await t.step("an ordinary clean-up needs no further flag", async () => {
-    Deno.removeSync(`${folder}/0`);
+    await remove("0");
     assertMatch((await run("verify", "photos")).output, /on purpose, --delete-extra.*zs3 restore/);
     assertMatch((await prune()).output, /^deleted: 0\n[^]*no problems/);
   });
 
   await t.step("an emptied bucket needs --yes", async () => {
-    for (const name of "123") Deno.removeSync(`${folder}/${name}`);
-    assertEquals([(await prune()).code, await world.listCopies()], [1, [..."123"]]);
-    assertEquals([(await prune("--yes")).code, await world.listCopies()], [0, []]);
+    await remove("123");
+    assertEquals([(await prune()).code, await listFiles(world)], [1, [..."123"]]);
+    assertEquals([(await prune("--yes")).code, await listFiles(world)], [0, []]);
   });
+});
+
+Deno.test("--delete-extra spares the copies that another server has written", async () => {
+  await using world = await openWorld(2);
+  const add = ["add", "--all", `--to=${world.url}`, "--deletions"];
+  await world.run(...add);
+  await world.settle();
+  await using other = await startSource({ dataDir: `${world.path}/new`, buckets: ["photos"] });
+  await other.must("PUT", "/photos/new", "new");
+  await other.replication(world.target, ...add, "--take-over", "--yes");
+  await untilCopied(other);
+  const { output } = await other.replication(world.target, "verify", "photos", "--delete-extra");
+  assertMatch(output, /because another server/);
+  assertEquals(await listFiles(world), ["0", "1", "new"]);
 });
 
 Deno.test("--delete-extra waits for the answer to a mass change", async () => {

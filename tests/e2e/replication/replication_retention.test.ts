@@ -464,17 +464,39 @@ test("in a versioned bucket the current version waits, and its copy stays", asyn
   assertEquals([await jobs.keys(), await listCopies()], [[], ["k"]]);
 });
 
-test("an expiry is sent as a deletion if the rule copies deletions", async () => {
-  await using local = await openLocalBucket();
-  await using jobs = await openJobs(local.store);
-  await jobs.job.targets.add(bucket, specOf({ copiesDeletions: true }));
-  await jobs.put("k");
-  await jobs.settle();
-  assertEquals(await listCopies(), ["k"]);
-  await jobs.expire();
-  await jobs.settle();
-  assertEquals([await jobs.keys(), await listCopies()], [[], []]);
-});
+for (const [name, open] of Object.entries(DEPLOYMENTS)) {
+  test(`${name}: only a user's deletion reaches a target that copies deletions`, async () => {
+    await using deployment = await open();
+    const [one, two] = deployment.stores;
+    const isAlone = two === undefined;
+    if (!isAlone) await one.createBucket(bucket, { owner: undefined, acl: "private" });
+    await using owner = await openJobs(one, { isAlone });
+    await using other = two && await openJobs(two, { isAlone, isOwn: () => false });
+    const writer = other ?? owner;
+    await writer.limit(35);
+    const spec = specOf({ copiesDeletions: true });
+    await writer.job.targets.add(bucket, spec);
+    for (const key of ["evicted", "deleted", "expired"]) await writer.put(key);
+    await owner.settle();
+    await writer.put("versioned");
+    await (two ?? one).delete({ bucket, key: "deleted" });
+    await owner.settle();
+    assertEquals((await writer.keys()).includes("evicted"), false);
+    const expireAll = (rule) =>
+      until(() => writer.expire(rule).then(writer.keys).then((it) => it.length === 0), "none");
+    await expireAll();
+    await writer.limit(1000);
+    await (two ?? one).updateBucket(bucket, { versioning: "Enabled" });
+    await writer.put("versioned");
+    await owner.settle();
+    await expireAll();
+    await owner.settle();
+    // Adding the target again compares both sides.
+    await writer.job.targets.add(bucket, spec);
+    await owner.settle();
+    assertEquals(await listCopies(), ["evicted", "expired", "versioned"]);
+  });
+}
 
 Deno.test("retention until replication", async (t) => {
   await using _target = target = await startZs3({ buckets: ["copy"] });

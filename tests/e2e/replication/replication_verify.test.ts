@@ -6,6 +6,7 @@ import { copyObject } from "../../../src/copies/remote/copy_object.ts";
 import { originalOf, originOf } from "../../../src/copies/remote/marker.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../../src/copies/remote/source_bytes.ts";
 import { uploadObject } from "../../../src/copies/remote/upload_object.ts";
+import { listExtras } from "../../../src/copies/replication/targets/destination.ts";
 import { loadProof, proofNameOf } from "../../../src/copies/replication/targets/proof.ts";
 import { verifyBatch } from "../../../src/copies/replication/verify/verify_batch.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../../../src/standalone/objects/file_reconciler.ts";
@@ -121,22 +122,10 @@ Deno.test("verifying a copy", async ({ step }) => {
     do batches.push(
       await verifyBatch(open, { depth: "hash", after: batches.at(-1)?.next }),
     ); while (batches.at(-1).next !== undefined);
-    const differences = batches.flatMap((batch) => batch.differences);
-    assertEquals(differences.map(({ kind, key }) => `${kind} ${key}`), ["extra order/0"]);
-    assertEquals(batches[0].verified, 3);
-  });
-
-  await step("an extra copy is a difference even if the bucket evicts", async () => {
-    await remote.call("extra/a", { method: "PUT", body: "a" });
-    const open = openTarget(store, bucket, remote, "extra/");
-    const count = async () => {
-      const { differences, unverified } = await verifyBatch(open, { depth: "hash" });
-      return [differences.length, unverified.length];
-    };
-    assertEquals(await count(), [1, 0]);
-    const quota = JSON.stringify({ bytes: 1, whenFull: "evict" });
-    await store.updateBucket(bucket, { settings: { quota } });
-    assertEquals(await count(), [1, 0]);
+    assertEquals([batches.flatMap((batch) => batch.differences), batches[0].verified], [[], 3]);
+    // The copy of a whole server finds its extra keys in the same way.
+    const extras = await Array.fromAsync(listExtras(open.destination, open.target));
+    assertEquals(extras.flat(), ["order/0"]);
   });
 });
 

@@ -115,7 +115,7 @@ function parseRule(rule: XmlElement, index: number): DocumentRule {
     priority: Number(priority),
     prefix: requirePrefix(parsePrefix(rule)),
     // S3's first format has no switch, and S3 copies the delete markers of users for it. zs3 copies
-    // none, because its deletions also follow expiries and reach targets without versioning.
+    // none, because its deletions are permanent on a target without versioning.
     copiesDeletions: parseDeletions(rule),
     isEnabled,
     destination: parseDestination(rule.find("Destination")),

@@ -19,21 +19,64 @@ export function chooseRules(
   return prefixes.map((prefix) => ({ prefix, copiesDeletions: deletes(prefix) }));
 }
 
-/** Adds rules to those of one target. A new rule outranks all rules of the bucket. */
+/**
+ * Adds rules to those of one target, without changing the priority of any other rule. A new rule
+ * ranks below narrower ones, and above the rest.
+ */
 export function withRules(
   old: readonly ReplicationRule[],
   added: readonly AddedRule[],
   targetId: string,
   others: readonly ReplicationRule[],
 ): ReplicationRule[] {
-  let highest = Math.max(0, ...[...old, ...others].map(({ priority }) => priority));
-  const rules = new Map(old.map((rule) => [rule.prefix, rule]));
+  let rules = byPriority(old);
   for (const { prefix, copiesDeletions } of added) {
-    const { id, priority } = rules.get(prefix) ??
-      { id: `${targetId}-${++highest}`, priority: highest };
-    rules.set(prefix, { id, priority, prefix, copiesDeletions, isEnabled: true });
+    const all = [...rules, ...others];
+    const replaced = rules.find((rule) => rule.prefix === prefix);
+    const id = replaced?.id ?? chooseId(targetId, all);
+    const rule = { id, prefix, copiesDeletions, isEnabled: true };
+    const rest = rules.filter((it) => it.prefix !== prefix);
+    // Earlier releases have put wider rules on top, so one that starts to delete is ranked again.
+    // A priority from PutBucketReplication is the user's choice.
+    const keepsRank = replaced !== undefined &&
+      (replaced.destination !== undefined || replaced.copiesDeletions || !copiesDeletions);
+    rules = keepsRank
+      ? rules.map((it) => it === replaced ? { ...rule, priority: it.priority } : it)
+      : insertRule(rest, rule, all.filter((it) => it !== replaced));
   }
-  return byPriority([...rules.values()]);
+  return rules;
+}
+
+/** `all` has the rules of every target of the bucket, whose priorities should be distinct. */
+function insertRule(
+  rules: readonly ReplicationRule[],
+  rule: Omit<ReplicationRule, "priority">,
+  all: readonly ReplicationRule[],
+): ReplicationRule[] {
+  // Below an overridden rule, the new one may have no effect, which is safe only if it deletes.
+  const ignored = rule.copiesDeletions ? [] : findOverridden(rules);
+  const last = rules.findLastIndex(({ id, prefix }) =>
+    prefix.startsWith(rule.prefix) && !ignored.includes(id)
+  );
+  const above = rules[last];
+  if (above === undefined) return [{ ...rule, priority: findHighest(all) + 1 }, ...rules];
+  const taken = new Set(all.map(({ priority }) => priority));
+  let free = above.priority;
+  while (taken.has(free)) free--;
+  // If no number is free between the neighbors, the order decides between equal priorities.
+  const priority = free > (rules[last + 1]?.priority ?? -1) ? free : above.priority;
+  return rules.toSpliced(last + 1, 0, { ...rule, priority });
+}
+
+function chooseId(targetId: string, rules: readonly ReplicationRule[]): string {
+  for (let number = findHighest(rules) + 1;; number++) {
+    const id = `${targetId}-${number}`;
+    if (!rules.some((rule) => rule.id === id)) return id;
+  }
+}
+
+function findHighest(rules: readonly ReplicationRule[]): number {
+  return Math.max(0, ...rules.map(({ priority }) => priority));
 }
 
 export function byPriority(rules: readonly ReplicationRule[]): ReplicationRule[] {

@@ -26,7 +26,7 @@ import {
   withServerTargets,
 } from "./server_target.ts";
 import { findRemoval, recordRemoval } from "./removed_targets.ts";
-import { type AddedRule, byPriority, withRules } from "./rule_changes.ts";
+import { type AddedRule, byPriority, findOverridden, withRules } from "./rule_changes.ts";
 import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
 import { requireBucket } from "../../../store/find_object.ts";
 
@@ -235,6 +235,8 @@ export class TargetStore {
         rules.map(({ prefix, copiesDeletions }) => `${copiesDeletions} ${prefix}`).sort(),
       ]);
     if (chooseKeepMs(spec, old) !== old.keepMs) return false;
+    // Earlier releases have ranked the entries of the configuration by their order.
+    if (findOverridden(old.rules).length > 0) return false;
     return old.isDeclared && textOf(old) === textOf(spec) && await this.hasCredentials(old, spec);
   }
 }

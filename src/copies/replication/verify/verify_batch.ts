@@ -68,6 +68,8 @@ export interface VerifiedBatch {
   readonly omissions?: readonly Omission[];
   /** The keys whose extra copies were deleted. */
   readonly deleted?: readonly string[];
+  /** Present in the last step if extra copies were to be deleted, but the target keeps them. */
+  readonly keepsExtras?: true;
   /** The keys whose lost records of the past were accepted. */
   readonly acceptedLosses?: readonly string[];
   /** The position to pass as `after`, or undefined at the end. */
@@ -155,6 +157,7 @@ export async function verifyBatch(
   return {
     ...(past ? tallyPast(past, present) : tally(present)),
     ...(deletesExtra && { deleted }),
+    ...(deletesExtra && next === undefined && !holdsVersions(open.target) && { keepsExtras: true }),
     ...(past?.accepted?.length && { acceptedLosses: past.accepted }),
     next: next && state + next,
     deletes: copiesDeletions(open.target),
@@ -208,8 +211,10 @@ async function inspectNext(
     // A walk of an empty bucket sends no request, and so would pass during an outage.
     await destination.ping({ mayBeFull: true });
   }
+  // A single bucket's target keeps expired and evicted objects, which look like any other extra.
+  if (!holdsVersions(target)) return { findings: [], next: undefined };
   // An object that only the target has is expected unless its rule copies deletions.
-  const takesAll = deletesExtra === true && holdsVersions(target);
+  const takesAll = deletesExtra === true;
   // The past of an encrypted copy accounts for each such object, unless it was put back.
   const coversAll = takesAll || Boolean(destination.isSealed && target.keepMs);
   if (!coversAll && !copiesDeletions(target)) return { findings: [], next: undefined };

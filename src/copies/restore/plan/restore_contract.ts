@@ -173,3 +173,6 @@ export function describeOlder(
 ): string {
   return older ? `${older} older than asked by up to ${formatDuration(olderMs)}` : "";
 }
+
+export const RETURNS_REMOVED = "the target of a single bucket also returns the files that have " +
+  "expired, were evicted, or were deleted or renamed by hand";

@@ -65,6 +65,7 @@ export async function openBucketCopy(
   return {
     ...requireListedKeys(await openRemotePast(remote, remote, { name, createdMs: 0 }, options)),
     isComplete: true,
+    returnsRemoved: true,
     // The objects may have no tags, and replication then needs no permission for them.
     enterOmissions: (account) => attributes.enterOmissions(account, name, "notVerified"),
     async check(account) {

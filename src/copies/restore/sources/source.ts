@@ -42,6 +42,8 @@ export interface Copy {
 export interface CheckedReader extends CopyReader {
   /** The folder in which a backup keeps deleted and replaced files. No restore reads it. */
   readonly keptFolder?: string;
+  /** Whether the copy offers expired and evicted objects as if the server still had them. */
+  readonly returnsRemoved?: true;
   /** The files of a backup, which has no record of its folders. */
   readonly tree?: FolderTree | undefined;
   /**
