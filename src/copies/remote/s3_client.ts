@@ -323,7 +323,7 @@ export class S3Client implements Disposable {
       await pacing.wait(request, false, signal);
       pacing.requireRoom(size);
     }
-    /** The server's lead according to the refusal of a HEAD, which does not give its reason. */
+    /** The server's lead according to a refusal that does not name the time as its reason. */
     let guessedLeadMs: number | undefined;
     for (let attempt = 1;; attempt++) {
       const { route } = dialect;
@@ -333,7 +333,9 @@ export class S3Client implements Disposable {
         pacing.noteSent(request);
         throw error;
       });
-      if (guessedLeadMs !== undefined && response.status !== 403) noteLead(this.origin, leadMs);
+      // Garage refuses an old date with InvalidRequest, and a response to HEAD has no reason.
+      const mayRefuseTime = response.status === 400 || response.status === 403;
+      if (guessedLeadMs !== undefined && !mayRefuseTime) noteLead(this.origin, leadMs);
       noteResponse(this.origin, response.status === 403 ? undefined : response.headers.date);
       if (response.status < 300 || response.status === 500) pacing.noteSent(request);
       if (response.status < 300) {
@@ -345,19 +347,19 @@ export class S3Client implements Disposable {
       const error = findRoot(await readText(failed));
       const stated = textOf(error, "ServerTime") ?? failed.headers.date;
       const correctedMs = findCorrectionMs(stated, leadMs);
-      if (correctedMs !== undefined && attempt < REMOTE_ROUTE_ATTEMPTS_MAX) {
-        if (textOf(error, "Code") === "RequestTimeTooSkewed") {
-          noteLead(this.origin, correctedMs);
-          continue;
-        }
-        if (request.method === "HEAD" && failed.status === 403) {
-          guessedLeadMs = correctedMs;
-          continue;
-        }
+      const mayCorrect = correctedMs !== undefined && attempt < REMOTE_ROUTE_ATTEMPTS_MAX;
+      if (mayCorrect && textOf(error, "Code") === "RequestTimeTooSkewed") {
+        noteLead(this.origin, correctedMs);
+        guessedLeadMs = undefined;
+        continue;
       }
       const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ??
         /expecting '([^']+)'/.exec(textOf(error, "Message") ?? "")?.[1] ?? "";
       const next = findRegionalRoute(route, failed.status, region);
+      if (mayCorrect && mayRefuseTime && next === undefined && guessedLeadMs === undefined) {
+        guessedLeadMs = correctedMs;
+        continue;
+      }
       if (next === undefined || attempt === REMOTE_ROUTE_ATTEMPTS_MAX) {
         const hint = hintOf(request, failed.status, error, region);
         const isDeleteMarker = failed.headers["x-amz-delete-marker"] === "true";

@@ -6,6 +6,8 @@ import { DAY_MS, HOUR_MS } from "../../../src/base/quantities.ts";
 import { clockEnvironment, findClockObstacle } from "../../network/host_program.ts";
 import { ADMIN, clientOf } from "../../support/copies/whole_server.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
+import { createRemoteBucket, openRemote } from "../../support/copies/remote_targets.ts";
+import { findGarage, startGarage } from "../../support/services/other_servers.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { letCopiesRun } from "../../support/copies/held_copies.ts";
@@ -119,9 +121,36 @@ Deno.test("a box copies and evicts although its target's clock differs", { ignor
   assertEquals((await box.kinds()).filter((kind) => kind.includes("clock")), []);
 });
 
+const garage = findGarage();
+
+Deno.test(
+  "a box that is three days late copies to Garage",
+  { ignore: ignore || !garage },
+  async () => {
+    await using dir = await TempDir.make();
+    await using target = await startGarage(garage);
+    await createRemoteBucket(target, "copy");
+    const address = target.url.replace("//", `//${target.accessKey}:${target.secretKey}@`);
+    const flags = ["--buckets=rec", `--replicate=rec=${address}/copy`];
+    await using box = await boot(dir.path, -3 * DAY_MS, flags);
+    await box.record("rec", "ab");
+    const { code, stdout } = await box.run("replication", "wait", "rec", "--timeout=1m");
+    assertEquals(code, 0, stdout);
+    using remote = openRemote(target, "copy");
+    assertEquals(await Array.fromAsync(remote.list(""), ({ key }) => key), ["a", "b"]);
+    assertEquals(await box.kinds(), ["target-clock"]);
+  },
+);
+
 Deno.test("a certificate that fails because of the clock says so", { ignore }, async () => {
   await using dir = await TempDir.make();
-  const options = { flags: ["--buckets=copy"], environment: KEYS, isTls: true };
+  await using center = await TempDir.make();
+  const options = {
+    dataDir: center.path,
+    flags: ["--buckets=copy"],
+    environment: KEYS,
+    isTls: true,
+  };
   await using target = await Program.start(options);
   const flags = ["--buckets=rec", replicateTo(target)];
   const trust = { NODE_EXTRA_CA_CERTS: target.authorityFile };
@@ -144,5 +173,10 @@ Deno.test("a certificate that fails because of the clock says so", { ignore }, a
       (await box.status()).problems.join(),
       /certificate of .*, so nothing expires by age/,
     );
+    if (days < 0) await box.record("rec", "b");
   }
+  // The recording has waited for the right time.
+  await using box = await boot(dir.path, 0, flags, trust);
+  assertEquals((await box.run("replication", "wait", "rec", "--timeout=1m")).code, 0);
+  assertEquals(Deno.statSync(`${options.dataDir}/copy/b`).size, 104_857);
 });
