@@ -3,6 +3,7 @@
  */
 
 import { promptSecret } from "@std/cli/prompt-secret";
+import { eachLimited } from "../../base/async/concurrency.ts";
 import { quoteForShell, shell } from "../../base/shell.ts";
 import type { Config } from "../../server/config/config.ts";
 import { LIST_ADVICE } from "../../server/config/member_folders.ts";
@@ -35,6 +36,7 @@ type Rows = readonly Readonly<Record<string, string>>[];
 type Ask = (action: string, parameters?: Record<string, string>) => Promise<XmlElement>;
 type Command = (ask: Ask, ...operands: string[]) => Promise<Rows | string>;
 
+const LIST_CONCURRENCY = 8; // the users whose access keys are requested concurrently
 const CANNED_DESCRIPTION = "Canned policy of MinIO";
 
 const COMMANDS = {
@@ -46,7 +48,7 @@ const COMMANDS = {
     remove: removeUser,
   },
   key: {
-    list: listKeys,
+    list: (ask, user = "") => user === "" ? listAllKeys(ask) : listKeys(ask, user),
     add: addKey,
     disable: setKeyStatus("Inactive"),
     enable: setKeyStatus("Active"),
@@ -226,6 +228,23 @@ async function listKeys(ask: Ask, UserName: string): Promise<Rows> {
     lastUse: textOf(key, "LastUsedDate") || "unknown",
     lastWrite: textOf(key, "LastWriteDate") || "unknown",
   }));
+}
+
+/** Lists the access keys of all users by their last write, beginning with the unknown ones. */
+async function listAllKeys(ask: Ask): Promise<Rows> {
+  const users = await listUsers(ask);
+  const keys = new Map<string, Rows>();
+  await eachLimited(users, LIST_CONCURRENCY, async ({ user = "" }) => {
+    const rows = await listKeys(ask, user).catch((error) => {
+      if (error instanceof StartError && error.cause === 404) return []; // The user was removed.
+      throw error;
+    });
+    keys.set(user, rows.map((row) => ({ user, ...row })));
+  });
+  const timeOf = ({ lastWrite = "" }: Rows[number]): number => Date.parse(lastWrite) || 0;
+  return users.flatMap(({ user = "" }) => keys.get(user) ?? []).sort((a, b) =>
+    timeOf(a) - timeOf(b)
+  );
 }
 
 /** Creates an access key. A chosen access key without a secret key takes that from stdin. */

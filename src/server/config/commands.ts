@@ -290,7 +290,7 @@ export const COMMAND_TABLE = {
     example: "zs3 key add alice",
     flags: [...CLIENT, "json"],
     actions: [
-      { usage: "list USER" },
+      { usage: "list [USER]" },
       { usage: "add USER [KEY] [SECRET]" },
       { usage: "disable USER KEY" },
       { usage: "enable USER KEY" },

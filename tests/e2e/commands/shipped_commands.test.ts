@@ -184,7 +184,7 @@ async function testUsers(zs3: Shell, program: Program, dir: string): Promise<voi
   assertMatch(await run("user remove ann"), /^removed user ann/);
   assertMatch(await run("policy remove buckets"), /^policy buckets is removed/);
   assertMatch(await run("key add ann"), /^1 zs3: .*ann cannot be found/);
-  assertMatch(await run("key add"), /^2 zs3: usage: zs3 key list USER/);
+  assertMatch(await run("key add"), /^2 zs3: usage: zs3 key list \[USER\]/);
   assertMatch(await run("user add Ann+Lee"), /`zs3 key add 'Ann Lee'`/);
   assertMatch(await run(`policy put staff/all:ro ${file}`), /^created policy staff\/all:ro/);
   assertMatch(await run("policy attach staff/all:ro Ann+Lee"), /^user Ann Lee has policy/);

@@ -77,6 +77,19 @@ Deno.test("key list, IAM and the metrics show an access key's last use and write
     [`{access_key="${own.AccessKeyId}",user="box"}`, Date.parse(lastWrite)],
   ]);
   assertNotMatch(await scrape(), /access_key/);
+
+  // Without a user, the quietest access key comes first.
+  const active = await makeUserAs(userAt(second), endpointOf(second), "active", ...rights);
+  await until(() => Date.now() >= Date.parse(lastWrite) + 1000, "the next second");
+  assertEquals((await active.s3("PUT", "/rec/clip", "x")).status, 200);
+  const port = `--port=${new URL(second.url).port}`;
+  const all = JSON.parse((await runProgram(["key", "list", "--json", port])).stdout);
+  assertEquals(all.map(({ user }) => user), ["other", "box", "active"]);
+  assertEquals([all[0].lastWrite, all[1].lastWrite, all[1].key], [
+    "unknown",
+    lastWrite,
+    own.AccessKeyId,
+  ]);
 });
 
 /** Reads the times that `key list` shows, without starting a process. */
