@@ -95,6 +95,13 @@ export const PROBLEM_TOPICS = {
       meaning: "A quota has refused writes, and they would still not fit.",
       remedy: "Raise the quota, or delete objects.",
     },
+    "recorder-overfull": {
+      title: "A recorder is larger than its size",
+      safety: "Nothing was dropped for this, but the disk may fill up",
+      page: "replication_reference",
+      meaning: "A bucket with `drop-unsent` has exceeded its size for five minutes without a drop.",
+      remedy: "Let its replication catch up, rotate growing files, or give it more space.",
+    },
     "unsent-dropped": {
       title: "Files were dropped before they were sent",
       safety: "The dropped files are lost. The bucket has its newest files",
@@ -358,7 +365,7 @@ export const PROBLEM_TOPICS = {
       safety: "No data is lost, but a restore would bring those objects back",
       page: "replication",
       meaning: "Some deletions never reached a target.",
-      remedy: "Find the objects with `zs3 replication verify`, and add the target again.",
+      remedy: "Find the objects with the command that status names, and add the target again.",
     },
     "past-upkeep": {
       title: "A copy's past cannot be maintained",

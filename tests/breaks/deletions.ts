@@ -504,6 +504,20 @@ export const DELETIONS: readonly Break[] = [
     ],
   },
   {
+    row: "An object on a target",
+    name: "an eviction deletes the copy on a bucket's target",
+    file: "store/rules/replication_queue.ts",
+    change: [" && !isExpiry", ""],
+    caughtBy: ["e2e/replication/copied_deletions.test.ts", "an evicted object stays on the target"],
+  },
+  {
+    row: "An extra copy",
+    name: "verify deletes the copy of an evicted object",
+    file: "copies/replication/verify/verify_batch.ts",
+    change: ["if (!holdsVersions(target)) return", "if (false) return"],
+    caughtBy: ["e2e/replication/copied_deletions.test.ts", "an evicted object stays on the target"],
+  },
+  {
     row: "An extra copy",
     name: "an extra copy is deleted despite objections",
     file: "copies/replication/verify/verify_batch.ts",
