@@ -3,6 +3,8 @@
 import type { ObjectInfo } from "../store/object_store.ts";
 
 export interface CopyCheck extends AsyncDisposable {
+  /** Whether a target of the bucket has a known outage. */
+  readonly isDown: boolean;
   /**
    * Returns why a current version must be kept, or undefined if it may be deleted. The version must
    * have been read before the check was opened, and the deletion must be conditional on it. The

@@ -26,6 +26,9 @@ export interface UploadStep {
   readonly uploadId: string;
 }
 
+/** The kind of a write that is not a plain upload. A recorder drops nothing for a restore. */
+export type WriteStep = UploadStep | { readonly kind: "restore" };
+
 /** The effect of a write or deletion on the size of a key. An interface would not be JSON. */
 export type KeyChange = {
   readonly key: string;
@@ -40,7 +43,7 @@ export type KeyChange = {
 /** The quota accounting that a store consults before it accepts bytes. */
 export interface QuotaTracker {
   /** Reserves space in a bucket that has a quota. Throws XMinioAdminBucketQuotaExceeded. */
-  reserve(bucket: string, quota: Quota, bytes: number, step?: UploadStep): Promise<Reservation>;
+  reserve(bucket: string, quota: Quota, bytes: number, step?: WriteStep): Promise<Reservation>;
   /** Records a change in a bucket that has a quota. */
   noteChange(bucket: string, change: KeyChange): void;
   /** Records that an object was read. */

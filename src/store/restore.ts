@@ -60,7 +60,7 @@ export async function rewrite<Blob>(
 ): Promise<void> {
   const { bucket, key, size } = info;
   const quota = core.quotaOf(core.index.knownSettings(bucket));
-  using reservation = quota && await core.reserveForBody(bucket, quota, size);
+  using reservation = quota && await core.reserveForBody(bucket, quota, size, { kind: "restore" });
   const fresh = { ...withMeta(info, info.meta), arrivedMs: undefined };
   const written = await write(core, fresh, parts, body, info.meta.encryption?.bytes !== undefined);
   const object = await finished(core, written, finish);

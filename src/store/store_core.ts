@@ -19,7 +19,7 @@ import {
   type Quota,
   type QuotaTracker,
   type Reservation,
-  type UploadStep,
+  type WriteStep,
 } from "./quota.ts";
 import { withReplication } from "./rules/replication_queue.ts";
 import * as rules from "./rules/changes.ts";
@@ -105,7 +105,7 @@ export class StoreCore<Blob> {
     bucket: string,
     quota: Quota,
     bytes: number,
-    step?: UploadStep,
+    step?: WriteStep,
   ): Promise<Reservation | undefined> {
     return await this.quotas?.reserve(bucket, quota, bytes, step);
   }
@@ -115,7 +115,7 @@ export class StoreCore<Blob> {
     bucket: string,
     quota: Quota,
     declared: number | undefined,
-    step?: UploadStep,
+    step?: WriteStep,
   ) {
     const ahead = bytesToReserveEarly(quota, declared);
     const reservations = new DisposableStack();

@@ -13,6 +13,7 @@ import { listFormerTargets, listServerTargets } from "./targets/server_target.ts
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 
 const NO_COPIES: CopyCheck = {
+  isDown: false,
   findHold: () => Promise.resolve(undefined),
   isInFlight: () => false,
   forget: () => Promise.resolve(),

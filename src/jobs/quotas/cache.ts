@@ -9,20 +9,22 @@ import { S3Error } from "../../base/errors.ts";
 import { KiB, MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import type { FileSearch } from "../../store/key_index.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
 import { COPY_CHECK_BATCH } from "../copy_check.ts";
 import { type AgeOptions, openAges } from "../clock/ages.ts";
+import { Arrivals } from "./arrivals.ts";
 import { quotaExceeded } from "./bucket_size.ts";
 import { CacheScan } from "./cache_scan.ts";
 import type { Evictable } from "./disk_room.ts";
 import type { DropCount } from "./drop_count.ts";
 import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
 import { loadReadTimes } from "./read_times.ts";
-import { Recorder } from "./recorder.ts";
+import { Recorder, type RecorderOptions } from "./recorder.ts";
 import type { Listing } from "./saved_listings.ts";
 import { UploadSizes } from "./upload_sizes.ts";
 import { UseTable } from "./use_table.ts";
-import type { UseTotals } from "./use_file.ts";
+import type { DatedUse, UseTotals } from "./use_file.ts";
 
 /** The share of the quota that eviction keeps free, rounded down to whole mebibytes. */
 export const HEADROOM_SHARE = 0.02;
@@ -32,6 +34,8 @@ const SLACK_BYTES_MAX = 1 * MiB;
 /** The time for which writers wait for the first listing. Later writes may exceed the quota. */
 const FIRST_SCAN_WAIT_MS = 2_000;
 const SCAN_SHARE = 200; // the interval between listings, as a multiple of their duration
+/** The limit of that interval for a recorder, in which other programs can overfill the bucket. */
+const RECORDER_SCAN_MS_PER_KEY = 20;
 const SKIPPED_WAIT_MS = 500; // the longest that a write waits for skipped keys to be due again
 const ROOM_WAIT_MS = 10_000; // the longest that a write waits for replication or for other writes
 const EVICTION_WAIT_MS = 300_000; // the longest that a write waits for a running eviction
@@ -42,7 +46,10 @@ const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined w
 const RECHECKED_KEYS_MAX = 128;
 
 export interface CacheOptions
-  extends Omit<EvictionOptions, "table" | "onQuota" | "isRecorder">, AgeOptions {
+  extends
+    Omit<EvictionOptions, "table" | "onQuota" | "isRecorder">,
+    Pick<RecorderOptions, "onDropped">,
+    AgeOptions {
   readonly tablePath: string;
   /** The file that counts the objects which were dropped unsent. */
   readonly dropsPath: string;
@@ -72,6 +79,7 @@ export class Cache implements Evictable, Disposable {
   readonly #options: CacheOptions;
   readonly #eviction: Eviction;
   readonly #recorder: Recorder;
+  readonly #arrivals: Arrivals;
   readonly #closing = new AbortController();
   readonly #uploads = new UploadSizes();
   #reservedBytes = 0;
@@ -98,7 +106,17 @@ export class Cache implements Evictable, Disposable {
     const onQuota = (stored: Quota | undefined) => this.noteQuota(stored);
     const isRecorder = () => this.isRecorder;
     this.#eviction = new Eviction({ ...options, table: this.table, onQuota, isRecorder });
-    this.#recorder = new Recorder({ ...options, table: this.table, eviction: this.#eviction });
+    this.#arrivals = new Arrivals({ ...options, table: this.table });
+    const onDropped = (object: ObjectInfo): void => {
+      this.#arrivals.noteDrop();
+      options.onDropped(object);
+    };
+    this.#recorder = new Recorder({
+      ...options,
+      table: this.table,
+      eviction: this.#eviction,
+      onDropped,
+    });
   }
 
   get bucket(): string {
@@ -129,6 +147,11 @@ export class Cache implements Evictable, Disposable {
 
   get dropCount(): Pick<DropCount, "drops" | "isRecent"> {
     return this.#recorder.count;
+  }
+
+  /** Whether a recorder stays above its size, because of files that it may not drop. */
+  get isOverfull(): boolean {
+    return this.isRecorder && this.#arrivals.isOverfull;
   }
 
   /** The reason why writes are refused until objects are replicated. */
@@ -180,10 +203,10 @@ export class Cache implements Evictable, Disposable {
     this.#uploads.note(uploadId, partBytes);
   }
 
-  async reserve(bytes: number): Promise<Reservation> {
+  async reserve(bytes: number, mayDrop = true): Promise<Reservation> {
     if (!this.table.totals.isCounted || this.isRecorder) await this.#awaitFirstScan();
     // In a cache that is above its quota, a write waits only until it has made room for itself.
-    await this.#take(bytes, Math.max(this.quota.bytes, this.#bindingBytes), true);
+    await this.#take(bytes, Math.max(this.quota.bytes, this.#bindingBytes), mayDrop);
     if (this.#needsTrim() && !this.#skipsSearch()) {
       this.#options.runInBackground(() => this.#trim());
     }
@@ -227,7 +250,7 @@ export class Cache implements Evictable, Disposable {
   /** Saves the table, expires unused objects, and applies a quota that was lowered. */
   async maintain(): Promise<void> {
     await this.table.flush();
-    if (this.isRecorder) await this.#recorder.maintain();
+    if (this.isRecorder) return await this.#maintainRecorder();
     const { unusedMs } = this.quota;
     if (unusedMs !== undefined) await this.#expire(unusedMs);
     if (this.#needsTrim()) await this.#trim(IDLE_RETRY_MS);
@@ -263,6 +286,29 @@ export class Cache implements Evictable, Disposable {
     this.table[Symbol.dispose]();
   }
 
+  /** Finds the files that other programs have written, and makes room for them. */
+  async #maintainRecorder(): Promise<void> {
+    const { bucket, timers, search, copies } = this.#options;
+    await this.#recorder.maintain();
+    const { endedMs, tookMs } = this.#lastScan;
+    const restMs = Math.min(
+      SCAN_SHARE * tookMs,
+      RECORDER_SCAN_MS_PER_KEY * this.table.totals.entries,
+    );
+    // `refresh` repeats a listing that has failed, and reports the error.
+    if (timers.elapsed() >= endedMs + restMs) await search(() => this.scan()).catch(() => {});
+    if (!this.#isEnforced() || this.#lastScan.endedMs === -Infinity) return;
+    const isAboveSize = () => this.table.totals.bytes > this.quota.bytes;
+    if (this.#needsTrim()) await this.#trim(isAboveSize() ? 0 : IDLE_RETRY_MS);
+    await using check = isAboveSize() ? await copies?.open(bucket) : undefined;
+    const arrivals = this.#arrivals;
+    arrivals.settle(this.quota.bytes, check?.isDown === true);
+    const findLack = () =>
+      this.isRecorder && this.#isEnforced() ? arrivals.findLack(this.quota.bytes) : 0;
+    const isExempt = (use: DatedUse) => arrivals.isExempt(use, this.quota.bytes);
+    while (findLack() > 0 && await this.#recorder.makeRoom(findLack, isExempt));
+  }
+
   /** Deletes the unused objects. Stops if a node does not answer, because it may have read them. */
   async #expire(unusedMs: number): Promise<void> {
     const eviction = this.#eviction;
@@ -291,13 +337,24 @@ export class Cache implements Evictable, Disposable {
   }
 
   async #runScan(): Promise<void> {
-    const { timers, savedReadsPath } = this.#options;
+    const { timers, clock, savedReadsPath } = this.#options;
     const startMs = timers.elapsed();
+    const startDateMs = clock.now();
     const savedReads = await loadReadTimes(savedReadsPath);
     await this.#countUploads();
     const { signal } = this.#closing;
-    this.#scan = new CacheScan({ ...this.#options, table: this.table, savedReads, signal });
+    const onListed = (use: DatedUse, addedBytes: number): void => {
+      if (this.isRecorder) this.#arrivals.noteListed(use, addedBytes, this.quota.bytes);
+    };
+    this.#scan = new CacheScan({
+      ...this.#options,
+      table: this.table,
+      savedReads,
+      signal,
+      onListed,
+    });
     await this.#scan.run();
+    this.#arrivals.noteListing(startDateMs);
     if (savedReads !== undefined) await Deno.remove(savedReadsPath);
     this.#lastScan = { endedMs: timers.elapsed(), tookMs: timers.elapsed() - startMs };
   }

@@ -22,6 +22,8 @@ export interface CacheScanOptions {
   /** The read times that release 0.3.0 has saved. */
   readonly savedReads: ReadTimes | undefined;
   readonly signal: AbortSignal;
+  /** Receives each listed key, with the bytes by which it is about to grow in the table. */
+  readonly onListed: (use: DatedUse, addedBytes: number) => void;
 }
 
 export class CacheScan {
@@ -66,7 +68,7 @@ export class CacheScan {
     after: string,
     last: string | undefined,
   ): Promise<void> {
-    const { table, signal } = this.#options;
+    const { table, signal, onListed } = this.#options;
     await table.flush();
     for (let from: string | undefined = after; from !== undefined;) {
       await nextTurn();
@@ -75,6 +77,7 @@ export class CacheScan {
       for (const { key, bytes, usedMs } of stored) {
         const found = listed.get(key);
         if (found?.bytes !== bytes || found.usedMs > usedMs) this.#correct(key, found);
+        else onListed(found, 0);
         listed.delete(key);
       }
       from = stored[SCAN_BATCH - 1]?.key;
@@ -84,6 +87,8 @@ export class CacheScan {
 
   #correct(key: string, found: DatedUse | undefined): void {
     if (this.#changed.some((keys) => keys.has(key))) return;
-    this.#options.table.set(key, found, this.#positionMin);
+    const { table, onListed } = this.#options;
+    if (found) onListed(found, Math.max(0, found.bytes - (table.find(key)?.bytes ?? 0)));
+    table.set(key, found, this.#positionMin);
   }
 }

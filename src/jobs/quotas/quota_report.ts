@@ -3,6 +3,7 @@
 import { advise, type Problem } from "../../base/problem.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
 import { shell } from "../../base/shell.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
 import type { Quota } from "../../store/quota.ts";
 import type { Drops } from "./drop_count.ts";
 
@@ -17,6 +18,8 @@ export interface QuotaReport {
   readonly lastingRefusals: number | undefined;
   /** The reason why a cache refuses writes until its objects are replicated. */
   readonly hold: string | undefined;
+  /** Whether a recorder stays above its size, because of files that it may not drop. */
+  readonly isOverfull: boolean;
   /** The losses of a bucket that has or had `drop-unsent`. */
   readonly drops: (Drops & { readonly isRecent: boolean }) | undefined;
 }
@@ -37,7 +40,15 @@ export interface RecorderStatus {
 }
 
 export function listQuotaProblems(report: QuotaReport): Problem[] {
-  return [findRefusalProblem(report), findDropProblem(report)].filter((it) => it !== undefined);
+  return [findRefusalProblem(report), findDropProblem(report), findOverfullProblem(report)].filter((
+    it,
+  ) => it !== undefined);
+}
+
+/** Returns the line of the log for an object that was dropped before it was sent. */
+export function describeDrop({ bucket, key, size, modifiedMs }: ObjectInfo): string {
+  return `${bucket} has dropped the unsent file ${JSON.stringify(key)} of ${size} bytes, ` +
+    `written at ${new Date(modifiedMs).toISOString()}`;
 }
 
 export function findRecorderStatus({ bucket, drops }: QuotaReport): RecorderStatus | undefined {
@@ -89,5 +100,23 @@ function findDropProblem(report: QuotaReport): Problem | undefined {
       label: "This report ends a day after the last drop. Find out why the copy fell behind",
       command: shell`zs3 replication status ${bucket}`,
     }),
+  };
+}
+
+function findOverfullProblem(report: QuotaReport): Problem | undefined {
+  const { bucket, quota, usedBytes = 0, isOverfull } = report;
+  if (!isOverfull) return undefined;
+  return {
+    kind: "recorder-overfull",
+    subject: bucket,
+    message: `${bucket} holds ${formatBytes(usedBytes)}, which exceeds its size of ` +
+      `${formatBytes(quota.bytes)}, and cannot drop enough files`,
+    actions: advise(
+      {
+        label: "Files are evicted once they are sent. Find out why the copy is behind",
+        command: shell`zs3 replication status ${bucket}`,
+      },
+      "Rotate any file that keeps growing, or raise the bucket's size",
+    ),
   };
 }

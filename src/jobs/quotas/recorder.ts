@@ -5,12 +5,13 @@
 
 import { nextTurn } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
+import { infoOf } from "../../store/all_versions.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { isLocked } from "../../store/rules/object_lock.ts";
 import { BEING_COPIED, type CopyCheck } from "../copy_check.ts";
 import { DropCount, type DropCountOptions } from "./drop_count.ts";
 import { type Candidate, type Eviction, type EvictionOptions, isKeptError } from "./eviction.ts";
-import type { Use } from "./use_file.ts";
+import type { DatedUse, Use } from "./use_file.ts";
 
 const PAGE_KEYS = 32; // the keys that are examined together
 /** The number of times that a plan reads a page again because its entries were out of date. */
@@ -23,7 +24,10 @@ const DROP_CAUSE = { by: "lifecycle", isUnsent: true } as const;
 export interface RecorderOptions
   extends Pick<EvictionOptions, "bucket" | "table" | "clock" | "copies">, DropCountOptions {
   readonly eviction: Eviction;
+  readonly onDropped: (object: ObjectInfo) => void;
 }
+
+type Exemption = (use: DatedUse) => boolean;
 
 /** A key that may be removed. It has a hold unless every target has its copy. */
 interface Removable extends Candidate {
@@ -50,15 +54,15 @@ export class Recorder {
 
   /**
    * Removes the oldest objects until `findBytes` returns at most 0. Returns false, and drops
-   * nothing, if too few objects may be removed for that.
+   * nothing, if too few objects may be removed for that. The keys that `isExempt` selects stay.
    */
-  async makeRoom(findBytes: () => number): Promise<boolean> {
+  async makeRoom(findBytes: () => number, isExempt: Exemption = () => false): Promise<boolean> {
     const { eviction, timers } = this.#options;
     const endMs = timers.elapsed() + COPY_WAIT_MS;
     for (;; await sleep(timers, COPY_POLL_MS)) {
       using _turn = await eviction.takeTurn();
       await using checks = new AsyncDisposableStack();
-      const plan = await this.#plan(findBytes, checks);
+      const plan = await this.#plan(findBytes, isExempt, checks);
       for (const sent of plan.filter(({ hold }) => hold === undefined)) {
         if (findBytes() > 0) await this.#remove(() => eviction.remove(sent));
       }
@@ -80,7 +84,11 @@ export class Recorder {
   }
 
   /** Lists the oldest keys that are neither locked nor in flight, until they reach the goal. */
-  async #plan(findBytes: () => number, checks: AsyncDisposableStack): Promise<Removable[]> {
+  async #plan(
+    findBytes: () => number,
+    isExempt: Exemption,
+    checks: AsyncDisposableStack,
+  ): Promise<Removable[]> {
     const { bucket, table, eviction, copies, clock } = this.#options;
     const isFree = ({ meta: { lock } }: ObjectInfo) => !(lock && isLocked(lock, clock.now()));
     const plan: Removable[] = [];
@@ -88,13 +96,18 @@ export class Recorder {
     let after: Use | undefined;
     for (let corrections = 0; plannedBytes < findBytes(); await nextTurn()) {
       await table.flush();
-      const uses = table.oldest(after).take(PAGE_KEYS).toArray();
+      // Confirming a file that is still being written would read it in vain.
+      const uses = table.oldest(after).filter((use) => !isExempt(use)).take(PAGE_KEYS).toArray();
       if (uses.length === 0) break;
       const candidates = await eviction.confirm(uses);
       const isCorrected = !uses.every((use) => eviction.isUnchanged(use));
       if (isCorrected && corrections++ < CORRECTIONS_MAX) continue;
       after = uses.at(-1);
-      const unlocked = candidates.filter((each) => objectsOf(each).every(isFree));
+      // The table keeps a key's latest time, which hides a change after the clock went back.
+      const unlocked = candidates.filter((each) =>
+        objectsOf(each).every(isFree) &&
+        !isExempt({ ...each.use, usedMs: infoOf(each.versions[0]).modifiedMs })
+      );
       if (unlocked.length === 0) continue;
       const check = checks.use(await copies?.open(bucket));
       const examined = await Promise.all(unlocked.map(async (candidate) => {
@@ -110,9 +123,14 @@ export class Recorder {
 
   async #drop(unsent: Removable): Promise<boolean> {
     if (isInFlight(unsent)) return false;
-    const { eviction } = this.#options;
-    const remove = (onRemoved: (object: ObjectInfo) => void) =>
-      this.#remove(() => eviction.remove(unsent, DROP_CAUSE, { onRemoved }));
+    const { eviction, onDropped } = this.#options;
+    const remove = (count: (object: ObjectInfo) => void): Promise<boolean> => {
+      const onRemoved = (object: ObjectInfo): void => {
+        count(object);
+        onDropped(object);
+      };
+      return this.#remove(() => eviction.remove(unsent, DROP_CAUSE, { onRemoved }));
+    };
     const areKept = async () => (await eviction.confirm([unsent.use])).length > 0;
     const isDropped = await this.count.add(objectsOf(unsent), remove, areKept);
     if (isDropped) await unsent.check?.forget(unsent.use.key);

@@ -21,21 +21,24 @@ const MiB = 1024 * KiB;
 const FULL = "XMinioAdminBucketQuotaExceeded";
 
 /** Starts a center, and a recorder whose default quota holds five files of the default size. */
-async function openRecorder({ size = "1M", options = "", dataDir = undefined } = {}) {
+async function openRecorder({ size = "1M", isWhole = false, dataDir = undefined } = {}) {
   const stack = new AsyncDisposableStack();
   stack.use(letCopiesRun()); // A recorder makes room while it copies in the background.
   dataDir ??= stack.use(await TempDir.make()).path;
   const center = stack.use(await startZs3({ buckets: ["center"] }));
   const line = stack.use(new HomeLine(center.url));
-  const remote = stack.use(openRemote(center, "center"));
+  const remote = stack.use(openRemote(center, isWhole ? "center/rec" : "center"));
   const address = line.url.replace("//", `//${center.accessKey}:${center.secretKey}@`);
   const flags = [
     `--buckets=rec:size=${size}:evict:drop-unsent,other`,
-    `--replicate=rec=${address}/center${options}`,
+    isWhole
+      ? `--replicate=*=${address}/center;include=rec;deletions`
+      : `--replicate=rec=${address}/center`,
     "--threads=1",
   ];
   const box = {
     line,
+    dataDir,
     program: undefined,
     client: undefined,
     async start() {
@@ -101,6 +104,9 @@ Deno.test("a recorder drops its oldest unsent files, after the sent ones, and co
   await box.record("r", 380 * KiB);
   assertEquals([await box.keys(), await box.dropped()], ["rstu", 3]);
   assertEquals(await box.put("huge", 1100 * KiB), FULL);
+  const logged = () =>
+    box.program.stderr.match(/(?<=rec has dropped the unsent file ").(?=" of 194560)/g);
+  await until(() => logged()?.join("") === "xwv", "the names in the log");
 
   await box.program.stop("SIGKILL");
   await box.start();
@@ -127,8 +133,26 @@ Deno.test("a recorder drops its oldest unsent files, after the sent ones, and co
   assertMatch(resized.output, /updated the cache rec: 2.1 MB\n.*drop-unsent/);
 });
 
+Deno.test("files that a program writes into the directory count as writes", async () => {
+  await using box = await openRecorder();
+  await box.cutLine("z");
+  // The names count down, and the dates are those of files that were finished a minute ago.
+  for (const [at, key] of [..."yxwvutsr"].entries()) {
+    const path = `${box.dataDir}/${key}.part`;
+    Deno.writeFileSync(path, new Uint8Array(190 * KiB));
+    const date = new Date(Date.now() - 60_000 + at * 1000);
+    Deno.utimeSync(path, date, date);
+    Deno.renameSync(path, `${box.dataDir}/rec/${key}`);
+  }
+  await until(async () => await box.dropped() >= 3, "the drops");
+  const { stdout } = await runProgram(["status", "--json", box.port()]);
+  assertMatch(stdout, /rec has dropped [34] unsent files/);
+  await box.mendLine();
+  assertMatch(await box.copies(), /^rstuvz?$/);
+});
+
 Deno.test("a dropped file keeps its earlier copy, even if deletions are replicated", async () => {
-  await using box = await openRecorder({ options: ";deletions" });
+  await using box = await openRecorder({ isWhole: true });
   await box.record("a");
   await box.cutLine("a");
   await box.record("bcdef");

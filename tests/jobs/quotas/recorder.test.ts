@@ -17,6 +17,7 @@ Deno.test("versions that were dropped stay counted if their key is then overwrit
   const deleted = [];
   const options = {
     dropsPath: `${temp.path}/drops`,
+    onDropped() {},
     timers: systemTimers,
     clock: systemTimers,
     table: { flush() {}, find: () => use, oldest: (after) => (after ? [] : [use]).values() },

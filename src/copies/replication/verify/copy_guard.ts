@@ -78,6 +78,7 @@ export class CopyGuard implements CopyChecks {
       checks.push(new TargetCheck({ ...this.#options, bucket, target, ...state }));
     }
     return {
+      isDown: checks.some(({ isDown }) => isDown),
       async findHold(info, isDeleted = false) {
         if (hasLostTarget) return "the rules of a replication target were lost";
         const matching = checks.filter(({ target }) => findRule(target, info.key) !== undefined);
@@ -111,6 +112,7 @@ interface TargetCheckOptions extends CopyGuardOptions, BucketTarget {
 
 class TargetCheck implements AsyncDisposable {
   readonly target: ReplicationTarget;
+  readonly isDown: boolean;
   readonly queue: QueueSearch;
   readonly #options: TargetCheckOptions;
   readonly #opened = new DisposableStack();
@@ -122,6 +124,7 @@ class TargetCheck implements AsyncDisposable {
   constructor(options: TargetCheckOptions) {
     this.#options = options;
     this.target = options.target;
+    this.isDown = options.isDown;
     this.queue = new QueueSearch(options.store, options);
   }
 

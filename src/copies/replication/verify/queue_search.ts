@@ -34,8 +34,9 @@ export class QueueSearch {
   /** Removes the entries of a key that have been read, if they only announce a new object. */
   async forget(key: string): Promise<void> {
     const events = this.#entries.get(key) ?? [];
-    const areWrites = events.map(parseEntry)
-      .every(({ kind, replacedMs }) => kind === "write" && replacedMs === undefined);
+    const areWrites = events.map(parseEntry).every(({ kind, replacedMs }) =>
+      (kind === "write" || kind === "found") && replacedMs === undefined
+    );
     if (events.length > 0 && areWrites) await this.#store.index.removeEvents(events);
   }
 
