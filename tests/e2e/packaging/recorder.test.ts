@@ -15,11 +15,12 @@ import { findTool, skipUnlessRequired } from "../../support/clients/tools.ts";
 import { mayMount } from "../../support/disks/mount.ts";
 import { drawSeed, firstSeeds, seedsToRun } from "../../support/random_work.ts";
 import { environmentNumber, SeededRandom } from "../../support/seed.ts";
-import { BoxLife } from "./recorder/box_life.ts";
+import { BoxLife, type Camera } from "./recorder/box_life.ts";
 import { type Fleet, moveToArm, openFleet } from "./recorder/fleet.ts";
 
 const SEED_COUNT = environmentNumber("ZS3_TEST_SEEDS");
 const SEEDS = SEED_COUNT > 0 ? firstSeeds(SEED_COUNT - 1) : seedsToRun([1]);
+const CAMERAS: readonly Camera[] = ["uploads", "uploads", "uploads", "writes files", "uploads"];
 const LOG_CHARS_MAX = 4000;
 const PROMTOOL = findTool("promtool");
 const ARM = findTool("deno-arm64", ["--version"], /aarch64/);
@@ -29,7 +30,7 @@ const ignore = !findTool("systemctl") || !findTool("curl") || !PROMTOOL ||
   clockObstacle !== undefined || !await mayMount();
 
 Deno.test("a fleet of recorders accounts for every recording", { ignore }, async (t) => {
-  await using fleet = await openFleet(5, PROMTOOL.path);
+  await using fleet = await openFleet(CAMERAS.length, PROMTOOL.path);
   await t.step("a box can use only its own prefix, and delete nothing", () => checkAccess(fleet));
   await t.step("the center has the times for its alerts", () => checkMetrics(fleet));
   for (const seed of SEEDS) await t.step(`seed ${seed}`, () => runSeed(fleet, seed));
@@ -46,8 +47,8 @@ Deno.test("a fleet of recorders accounts for every recording", { ignore }, async
 
 async function runSeed({ center, boxes }: Fleet, seed: number): Promise<void> {
   const random = new SeededRandom(seed);
-  const lives = boxes.map((box) =>
-    new BoxLife(box, center.api, new SeededRandom(random.below(2 ** 31)))
+  const lives = boxes.map((box, at) =>
+    new BoxLife(box, center.api, new SeededRandom(random.below(2 ** 31)), CAMERAS[at])
   );
   const results = await Promise.allSettled(lives.map((life) => life.run()));
   const failures = results.flatMap(({ status, reason }, at) => {

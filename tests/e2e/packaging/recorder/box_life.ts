@@ -22,6 +22,9 @@ interface Recording {
   readonly md5: string;
 }
 
+/** The way in which a box's application stores a recording. */
+export type Camera = "uploads" | "writes files";
+
 export class BoxLife {
   /** The events so far, which a failure prints. */
   readonly story: string[] = [];
@@ -34,10 +37,12 @@ export class BoxLife {
   readonly #box: Box;
   readonly #center: Endpoint;
   readonly #random: SeededRandom;
+  readonly #camera: Camera;
   #uploads = 0;
   #isDiskFull = false;
 
-  constructor(box: Box, center: Endpoint, random: SeededRandom) {
+  constructor(box: Box, center: Endpoint, random: SeededRandom, camera: Camera) {
+    this.#camera = camera;
     this.#box = box;
     this.#center = center;
     this.#random = random;
@@ -113,19 +118,27 @@ export class BoxLife {
       `kill -9 $(systemctl show --value -p MainPID zs3); echo "$1" >${CLOCK_FILE}`,
       formatOffset(clockOffsetMs),
     );
-    let upload = await this.#upload();
-    for (; upload.status !== undefined; upload = await this.#upload()) {
-      const { recording, status, text } = upload;
-      if (status === 200) this.recordings.push(recording);
-      else assert(status === 507 && this.#isDiskFull, `${recording.key}: ${status} ${text}`);
-    }
+    const last = this.#camera === "writes files" ? undefined : await this.#uploadUntilKilled();
     await killing;
     api.clockOffsetMs = clockOffsetMs;
     await this.#untilServing();
     // The server may have stored the last recording without acknowledging it.
-    const { recording } = upload;
-    if ((await api.list("rec")).has(recording.key)) this.recordings.push(recording);
+    if (last && (await api.list("rec")).get(last.key) === last.md5) this.#keep(last);
     await this.#checkLosses(false);
+  }
+
+  /** Returns the recording whose request got no response. */
+  async #uploadUntilKilled(): Promise<Recording> {
+    for (;;) {
+      const { recording, status, text } = await this.#upload();
+      if (status === undefined) return recording;
+      const isRefused = status === 507 && this.#isDiskFull;
+      assert(status === 200 || isRefused, `${recording.key}: ${status} ${text}`);
+    }
+  }
+
+  #keep(recording: Recording): void {
+    this.recordings.push(recording);
   }
 
   /** Sets the clock of the running server, as NTP does. */
@@ -141,30 +154,69 @@ export class BoxLife {
   }
 
   async #recordSome(): Promise<void> {
-    for (let left = 3 + this.#random.below(4); left > 0; left--) {
+    const count = 3 + this.#random.below(4);
+    if (this.#camera === "writes files") return await this.#writeFiles(count);
+    for (let left = count; left > 0; left--) {
       const { recording, status, text } = await this.#upload();
-      if (status === 200) this.recordings.push(recording);
-      else await this.#checkRefusal(recording, status, text);
+      if (status !== 200) await this.#checkRefusal(recording, status, text);
       await this.#checkLosses(true);
     }
   }
 
+  #drawBody(): Uint8Array {
+    const size = (this.#random.oneIn(6) ? 10 : 150 + this.#random.below(250)) * KiB;
+    return patternBytes(size, ++this.#uploads);
+  }
+
   /** The names count down, so that the order of the keys differs from that of their arrival. */
   async #upload() {
-    const key = `${9999 - this.#uploads++}.mp4`;
-    const size = (this.#random.oneIn(6) ? 10 : 150 + this.#random.below(250)) * KiB;
-    const body = patternBytes(size, this.#uploads);
+    const key = `${9999 - this.#uploads}.mp4`;
+    const body = this.#drawBody();
+    const recording = recordingOf(key, body);
     const { status, text } = await this.#box.api.send("PUT", `/rec/${key}`, body)
       .catch((error) => ({ status: undefined, text: String(error) }));
-    this.story.push(`${key} of ${size / KiB} KiB: ${status}`);
-    return { recording: { key, size, md5: hash("md5", body) }, status, text };
+    this.story.push(`${key} of ${body.length / KiB} KiB: ${status}`);
+    if (status === 200) this.#keep(recording);
+    return { recording, status, text };
+  }
+
+  /**
+   * Moves clips that were finished a minute ago into the bucket's directory, and waits until the
+   * bucket fits. The names count up, because they order the files of one listing on a late clock.
+   */
+  async #writeFiles(count: number): Promise<void> {
+    const { machine, api } = this.#box;
+    for (let left = count; left > 0; left--) {
+      const key = `${1000 + this.#uploads}.mp4`;
+      const body = this.#drawBody();
+      await Deno.writeFile(`${machine.dir}/clip`, body);
+      const result = await machine.shell(
+        `if install -m 644 "$1" ${DISK}/clip 2>/dev/null; then
+          touch -d "$2" ${DISK}/clip && mv ${DISK}/clip "${DISK}/zs3/rec/$3" && echo written
+        else rm -f ${DISK}/clip; echo refused; fi`,
+        `${machine.dir}/clip`,
+        new Date(Date.now() + api.clockOffsetMs - 60_000).toISOString(),
+        key,
+      );
+      this.story.push(`${key} of ${body.length / KiB} KiB: ${result}`);
+      assert(result === "written" || this.#isDiskFull, `${key} was ${result}`);
+      if (result === "written") this.#keep(recordingOf(key, body));
+      else this.refused++;
+    }
+    await until(async () => sum(await this.#listSizes()) <= QUOTA_BYTES, "a bucket that fits");
+    await this.#checkLosses(true);
+  }
+
+  /** Returns the sizes of the recordings on the box. */
+  async #listSizes(): Promise<number[]> {
+    const onBox = await this.#box.api.list("rec");
+    return this.recordings.filter(({ key }) => onBox.has(key)).map(({ size }) => size);
   }
 
   /** A recording may be refused only on a full disk, and only if no drop would admit it. */
   async #checkRefusal({ key, size }: Recording, status: number, text: string): Promise<void> {
     assert(status === 507 && this.#isDiskFull, `${key} was refused: ${status} ${text}`);
-    const onBox = await this.#box.api.list("rec");
-    const sizes = this.recordings.filter(({ key }) => onBox.has(key)).map(({ size }) => size);
+    const sizes = await this.#listSizes();
     const droppable = sum(sizes) - Math.max(WINDOW_BYTES, ...sizes);
     assert(droppable < size + MARGIN_BYTES, `${key} was refused, but ${droppable} bytes could go`);
     this.refused++;
@@ -214,6 +266,10 @@ export class BoxLife {
   #listCopies(): Promise<Map<string, string>> {
     return this.#center.list("fleet", `${this.#box.name}/`);
   }
+}
+
+function recordingOf(key: string, body: Uint8Array): Recording {
+  return { key, size: body.length, md5: hash("md5", body) };
 }
 
 function formatOffset(offsetMs: number): string {
