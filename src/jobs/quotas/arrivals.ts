@@ -25,7 +25,7 @@ export class Arrivals {
   readonly #options: ArrivalsOptions;
   /** The modification times of the listed files that were exempt, by key. */
   readonly #exempt = new Map<string, number>();
-  /** The size of the bucket at the last `settle`, or undefined before the first. */
+  /** The quota for which the spared bytes were determined, or undefined before a listing. */
   #quotaBytes: number | undefined;
   /** The bytes by which the bucket may exceed its size while its targets work. */
   #sparedBytes = 0;
@@ -60,9 +60,13 @@ export class Arrivals {
     else if (use.usedMs < this.#listedMs - RESTORED_AGE_MS) this.#restoredBytes += addedBytes;
   }
 
-  /** Records that a listing, which started at this time, has covered all files. */
-  noteListing(startedMs: number): void {
+  /** Records a complete listing that started at this time. The first one spares its excess. */
+  noteListing(startedMs: number, quotaBytes: number): void {
     this.#listedMs = startedMs;
+    if (this.#quotaBytes !== undefined) return;
+    this.#quotaBytes = quotaBytes;
+    this.#sparedBytes = Math.max(0, this.#options.table.totals.bytes - quotaBytes);
+    this.#restoredBytes = 0;
   }
 
   noteDrop(): void {
@@ -70,8 +74,8 @@ export class Arrivals {
   }
 
   /**
-   * Spares the excess that no new recording has caused: that of the first listing, of a lowered
-   * quota and of restored files. Call it before `findLack`.
+   * Spares the excess that a lowered quota or restored files have caused, and ends the sparing once
+   * the bucket fits or an outage has lasted. Call it before `findLack`.
    */
   settle(quotaBytes: number, isDown: boolean): void {
     const { table, timers } = this.#options;

@@ -354,7 +354,7 @@ export class Cache implements Evictable, Disposable {
       onListed,
     });
     await this.#scan.run();
-    this.#arrivals.noteListing(startDateMs);
+    this.#arrivals.noteListing(startDateMs, this.quota.bytes);
     if (savedReads !== undefined) await Deno.remove(savedReadsPath);
     this.#lastScan = { endedMs: timers.elapsed(), tookMs: timers.elapsed() - startMs };
   }

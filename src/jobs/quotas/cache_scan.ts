@@ -14,6 +14,8 @@ import type { UseTable } from "./use_table.ts";
 
 /** The keys per batch. It is at least a list page, which `#changed` relies on. */
 const SCAN_BATCH = LIMITS.listKeysMax;
+/** The discoveries with one position that are ordered by date. Further ones are ordered by key. */
+const TIED_MAX = 10_000;
 
 export interface CacheScanOptions {
   readonly store: ObjectStore;
@@ -31,6 +33,8 @@ export class CacheScan {
   /** The keys that changed during this batch and the one before. Their listing may be stale. */
   #changed: readonly [Set<string>, Set<string>] = [new Set(), new Set()];
   readonly #positionMin: number;
+  #lastPosition = -Infinity;
+  readonly #tied: Use[] = [];
 
   constructor(options: CacheScanOptions) {
     this.#options = options;
@@ -58,6 +62,7 @@ export class CacheScan {
       this.#changed = [new Set(), this.#changed[0]];
     }
     await this.#merge(listed, after, undefined);
+    table.endListing(this.#lastPosition, this.#tied);
     await table.flush();
     table.markCounted();
   }
@@ -90,5 +95,11 @@ export class CacheScan {
     const { table, onListed } = this.#options;
     if (found) onListed(found, Math.max(0, found.bytes - (table.find(key)?.bytes ?? 0)));
     table.set(key, found, this.#positionMin);
+    const placed = table.find(key);
+    if (placed === undefined) return;
+    this.#lastPosition = Math.max(this.#lastPosition, placed.position);
+    if (placed.position === this.#positionMin && this.#tied.length < TIED_MAX) {
+      this.#tied.push(placed);
+    }
   }
 }

@@ -110,6 +110,21 @@ export class UseTable implements Disposable {
     return this.#totals.isCounted ? position : -Infinity;
   }
 
+  /**
+   * Ends a listing whose discoveries have reached `lastPosition`. `tied` has the entries that got
+   * the same position because their dates precede it. They are ordered by those dates.
+   */
+  endListing(lastPosition: number, tied: readonly Use[]): void {
+    for (const [at, use] of tied.toSorted((a, b) => a.usedMs - b.usedMs).entries()) {
+      const old = this.find(use.key);
+      if (old?.position !== use.position) continue;
+      const position = use.position + at * POSITION_STEP;
+      this.#replace(use.key, old, { ...old, position });
+      lastPosition = Math.max(lastPosition, position);
+    }
+    this.#listedPosition = Math.max(this.#listedPosition, lastPosition);
+  }
+
   markCounted(): void {
     if (this.#totals.isCounted) return;
     if (this.#buffer.size === 0 || this.#write(Infinity)) this.file.markCounted();

@@ -135,7 +135,8 @@ Deno.test("a recorder drops its oldest unsent files, after the sent ones, and co
 
 Deno.test("files that a program writes into the directory count as writes", async () => {
   await using box = await openRecorder();
-  await box.cutLine("z");
+  box.line.conditions.isDown = true;
+  box.line.disconnect();
   // The names count down, and the dates are those of files that were finished a minute ago.
   for (const [at, key] of [..."yxwvutsr"].entries()) {
     const path = `${box.dataDir}/${key}.part`;
@@ -143,12 +144,12 @@ Deno.test("files that a program writes into the directory count as writes", asyn
     const date = new Date(Date.now() - 60_000 + at * 1000);
     Deno.utimeSync(path, date, date);
     Deno.renameSync(path, `${box.dataDir}/rec/${key}`);
+    if (at === 0) await box.untilOutage();
   }
-  await until(async () => await box.dropped() >= 3, "the drops");
+  await until(async () => await box.dropped() === 3, "the drops");
+  assertEquals(await box.keys(), "rstuv");
   const { stdout } = await runProgram(["status", "--json", box.port()]);
-  assertMatch(stdout, /rec has dropped [34] unsent files/);
-  await box.mendLine();
-  assertMatch(await box.copies(), /^rstuvz?$/);
+  assertMatch(stdout, /rec has dropped 3 unsent files/);
 });
 
 Deno.test("a dropped file keeps its earlier copy, even if deletions are replicated", async () => {

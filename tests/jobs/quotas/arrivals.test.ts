@@ -85,6 +85,17 @@ for (const isDown of [true, false]) {
   });
 }
 
+Deno.test("files are dropped in the order of their arrival, although their dates are late", async () => {
+  await using recorder = await openRecorder("z");
+  recorder.target.isDown = true;
+  recorder.write("yx", { ageMs: DAY_MS });
+  await recorder.pass();
+  recorder.write("wv", { ageMs: 2 * DAY_MS });
+  assertEquals(await recorder.pass(), "vwx");
+  recorder.write("ut", { ageMs: 3 * DAY_MS });
+  assertEquals(await recorder.pass(), "tuv");
+});
+
 Deno.test("an old file that is written again stays, and a huge one costs no other", async () => {
   await using recorder = await openRecorder("abc");
   recorder.target.isDown = true;
@@ -112,7 +123,7 @@ Deno.test("a first scan, restored files and a smaller size drop nothing while th
   assertEquals(await recorder.pass(), "cdefgh");
   recorder.target.isDown = true;
   assertEquals(await recorder.pass(), "cdefgh");
-  assertEquals([await recorder.pass(LASTING_MS), recorder.kinds()], ["eh", ["unsent-dropped"]]);
+  assertEquals([await recorder.pass(LASTING_MS), recorder.kinds()], ["gh", ["unsent-dropped"]]);
 });
 
 Deno.test("a restore into a full recorder drops no recording", async () => {

@@ -182,12 +182,12 @@ export class BoxLife {
 
   /**
    * Moves clips that were finished a minute ago into the bucket's directory, and waits until the
-   * bucket fits. The names count up, because they order the files of one listing on a late clock.
+   * bucket fits.
    */
   async #writeFiles(count: number): Promise<void> {
     const { machine, api } = this.#box;
     for (let left = count; left > 0; left--) {
-      const key = `${1000 + this.#uploads}.mp4`;
+      const key = `${9999 - this.#uploads}.mp4`;
       const body = this.#drawBody();
       await Deno.writeFile(`${machine.dir}/clip`, body);
       const result = await machine.shell(
