@@ -428,7 +428,7 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     await fill("Target secret key", ROOT.secretAccessKey);
     await press("Add");
     await sees("The disabled rule for keep/ will copy objects again.");
-    await sees(UNPROTECTED);
+    await sees("Deleting an object that starts with keep/old/ will then permanently delete");
   });
 
   await step("a default retention that is switched off and on keeps its period", async () => {

@@ -498,6 +498,22 @@ for (const [name, open] of Object.entries(DEPLOYMENTS)) {
   });
 }
 
+test("a configured prefix outranks a wider one, also after an earlier release's order", async () => {
+  await using local = await openLocalBucket();
+  const rules = [{ prefix: "tax/", copiesDeletions: false }, { prefix: "", copiesDeletions: true }];
+  const spec = { ...specOf(), rules };
+  await using jobs = await openJobs(local.store, { declared: [{ ...spec, bucket }] });
+  const { targets } = jobs.job;
+  await targets.applyDeclared(bucket, [spec]);
+  await targets.change(bucket, ([it]) => [{ ...it, rules: it.rules.toReversed() }]);
+  await targets.applyDeclared(bucket, [spec]);
+  for (const key of ["note", "tax/return"]) await jobs.put(key);
+  await jobs.settle();
+  for (const key of ["note", "tax/return"]) await local.store.delete({ bucket, key });
+  await jobs.settle();
+  assertEquals(await listCopies(), ["tax/return"]);
+});
+
 Deno.test("retention until replication", async (t) => {
   await using _target = target = await startZs3({ buckets: ["copy"] });
   for (const [index, [name, run]] of cases.entries()) {
