@@ -2,9 +2,12 @@
 /** Tests requests that overlap with a change of the newest version. */
 
 import { assertEquals } from "@std/assert";
+import { readdirSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
+import { VersionFiles } from "../../src/standalone/files/version_files.ts";
+import { Journal } from "../../src/standalone/journal/journal.ts";
 import { at, BUCKET, createBucket, put, readText } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
@@ -68,4 +71,36 @@ Deno.test("a read never gets an older version while a write replaces a null mark
     await writing;
   }
   assertEquals(seen, new Set(["NoSuchKey", "newer"]));
+});
+
+Deno.test("a version that is deleted during an overwrite leaves no file", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  await createBucket(store, BUCKET);
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  const { versionId } = await put(store, "key", "secret");
+  // The overwrite links the file after the deletion has been planned, and before it is committed.
+  const planned = Promise.withResolvers();
+  const { keep } = VersionFiles.prototype;
+  const { plan } = Journal.prototype;
+  using stack = new DisposableStack();
+  stack.defer(() => VersionFiles.prototype.keep = keep);
+  stack.defer(() => Journal.prototype.plan = plan);
+  let deleting;
+  VersionFiles.prototype.keep = async function (...values) {
+    deleting ??= store.delete({ ...at("key"), versionId });
+    await planned.promise;
+    return await keep.apply(this, values);
+  };
+  Journal.prototype.plan = function (...values) {
+    if (values[1].action === "remove") planned.resolve();
+    return plan.apply(this, values);
+  };
+  await put(store, "key", "newer");
+  await deleting;
+  assertEquals(await readText(store, "key"), "newer");
+  await store.index.tree.flush();
+  const entries = readdirSync(temp.path, { recursive: true, withFileTypes: true });
+  const left = entries.filter((it) => it.isFile() && it.parentPath.includes("/.versions/"));
+  assertEquals(left.map(({ parentPath }) => parentPath), []);
 });
