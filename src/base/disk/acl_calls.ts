@@ -5,7 +5,7 @@
  * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as
  * "u::rwx,u:1000:r-x,g::---,m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit
  * version and then 8 bytes for each entry: the tag, the rights and the id, all little-endian
- * (linux/posix_acl_xattr.h). The other kinds are foreign: zs3 only copies their attributes.
+ * (linux/posix_acl_xattr.h). The other kinds are foreign: zs3 copies their attributes as they are.
  */
 
 export type AclCalls = ReturnType<typeof createAclCalls>;
@@ -14,8 +14,10 @@ export type ForeignAclKind = "Samba" | "NFSv4" | "ZFS" | "Synology";
 
 export interface ForeignAclCopy {
   readonly kind: ForeignAclKind;
-  /** Whether the system accepted the ACL. Only root may set Samba's. */
+  /** Whether the new file has the ACL. Only root may set Samba's. */
   readonly isCopied: boolean;
+  /** Whether the new file's mode is known to give no user a right that the lost ACL withheld. */
+  readonly isModeSafe?: boolean;
 }
 
 /** A disk's thread runs the text of this function, which may therefore refer only to globals. */
@@ -108,6 +110,17 @@ export function createAclCalls() {
     return new Uint8Array(view.buffer);
   }
 
+  /** Returns whether all entries of an NFSv4 ACL allow access (RFC 7530, section 6.2.1). */
+  function hasOnlyGrants({ buffer, length }: Uint8Array): boolean {
+    const view = new DataView(buffer);
+    // After the count, each entry has a type, flags, rights, and a padded name with its length.
+    let at = 4;
+    while (at + 16 <= length && view.getUint32(at) === 0) {
+      at += 16 + 4 * Math.ceil(view.getUint32(at + 12) / 4);
+    }
+    return at === length;
+  }
+
   function failure(errno: number, call: string, path: string): Error {
     const code = FAILURES[errno];
     const message = `${code ?? `os error ${errno}`}: ${call} '${path}'`;
@@ -155,14 +168,24 @@ export function createAclCalls() {
       return foreignNames.filter(([, name]) => libc.get.call(toC(path), name, null, 0n) > 0)
         .map(([kind]) => kind);
     },
-    /** Gives `to` each foreign ACL of `from`. Throws only if the disk fails or is full. */
+    /**
+     * Gives `to` each foreign ACL of `from`, if both have the same group. Otherwise the ACL's entry
+     * for the file's group would admit other users. Throws only if the disk fails or is full.
+     */
     copyForeign(from: string, to: string): ForeignAclCopy[] {
       const libc = loaded ??= load();
       if (typeof libc === "string") return [];
       const source = toC(from);
-      return foreignNames.flatMap(([kind, name]) => {
+      return foreignNames.flatMap(([kind, name]): ForeignAclCopy[] => {
         const value = readAttribute(source, name, from)?.slice();
         if (value === undefined) return [];
+        const old = Deno.lstatSync(from);
+        const created = Deno.lstatSync(to);
+        if (old.gid !== created.gid) {
+          const gainedRights = (created.mode ?? 0) >> 3 & ~(old.mode ?? 0) & 7;
+          const isModeSafe = kind === "NFSv4" && hasOnlyGrants(value) && gainedRights === 0;
+          return [{ kind, isCopied: false, isModeSafe }];
+        }
         // A file that has inherited the same ACL needs no right to set it.
         const own = readAttribute(toC(to), name, to);
         const isCopied = (own?.length === value.length && own.every((it, at) =>

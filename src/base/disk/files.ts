@@ -159,7 +159,7 @@ export interface Files {
   setMode(path: string, mode: number): void;
   /** Writes a whole ACL. Throws if the file system or this process cannot do that. */
   setAcl(path: string, kind: AclKind, acl: string): void;
-  /** Gives `to` the ACLs of `from` that are not POSIX ACLs, and returns the result for each. */
+  /** Gives `to` the non-POSIX ACLs of `from` if their groups are equal. Returns each result. */
   copyForeignAcls(from: string, to: string): ForeignAclCopy[];
   /** Changes the owner and the group. Null leaves one as it is. */
   setOwner(path: string, uid: number | null, gid: number | null): void;

@@ -1,6 +1,6 @@
 /**
  * Carries the ACLs of NFSv4, ZFS, Synology and Samba over to the file that replaces theirs, and
- * records the folders in which the system refuses that. The record is a file, because a disk's
+ * records the folders in which that is impossible. The record is a file, because a disk's
  * worker makes it, and because it must outlast a restart.
  */
 
@@ -28,10 +28,10 @@ const REPORTED_MS = 30 * DAY_MS;
 export function keepForeignAcls(tree: FileTree, bucket: string, from: string, to: string): boolean {
   const { files } = tree;
   const copies = files.copyForeignAcls(from, to);
-  for (const { kind, isCopied } of copies) {
+  for (const { kind, isCopied, isModeSafe } of copies) {
     if (isCopied) continue;
     // Samba has an ACL on every file and falls back to the mode, so that must not lock users out.
-    if (kind !== "Samba") succeeds(() => files.setMode(to, 0o600));
+    if (kind !== "Samba" && !isModeSafe) succeeds(() => files.setMode(to, 0o600));
     const lost: LostAcl = { kind, folder: tree.bucketPath(bucket), path: from };
     succeeds(() => {
       files.makeDirectory(recordsOf(tree.dataDir), PRIVATE_FOLDER);
@@ -51,7 +51,7 @@ export function describeLostAcls(files: Files, dataDir: string): string[] {
     if (lost === undefined) return [];
     const effect = lost.kind === "Samba"
       ? "because only root may set it. Samba then goes by the file's mode and POSIX ACL"
-      : "because the file system refuses it. Such a file gets mode 600 instead";
+      : "because the server may not keep their group or set the ACL. They can get mode 600 instead";
     return oneLine(
       `files that are replaced in ${lost.folder} lose their ${lost.kind} ACL, ${effect}. ` +
         `The last one was ${lost.path}`,

@@ -138,7 +138,8 @@ export class TreeWriter {
     if (found !== undefined && keepForeignAcls(this.#tree, bucket, found.path, temp)) {
       // Such an ACL can set the mode too, and must not undo a restriction.
       if (access && replaced && access.mode !== replaced.mode) {
-        applyAccess(this.#files, temp, access);
+        const mode = access.mode & (this.#files.findAccess(temp)?.mode ?? 0);
+        applyAccess(this.#files, temp, { ...access, mode });
       }
     }
     const path = choosePath(this.#tree, bucket, key);
