@@ -31,7 +31,12 @@ export type ObjectIdentity = Pick<
   "bucket" | "key" | "versionId" | "etag" | "modifiedMs"
 >;
 
-export interface DamagedObject extends ObjectIdentity {
+export interface FoundDamage extends ObjectIdentity {
+  /** The hash that the damaged bytes had when they were last read completely. */
+  foundHash?: string | undefined;
+}
+
+export interface DamagedObject extends FoundDamage {
   readonly foundMs: number;
   /** A clause that describes the damage, such as "its bytes do not have the recorded hash". */
   readonly reason: string;
@@ -87,8 +92,12 @@ export class DamagedObjects {
   }
 
   has(object: ObjectIdentity): boolean {
+    return this.find(object) !== undefined;
+  }
+
+  find(object: ObjectIdentity): DamagedObject | undefined {
     const entries = this.#current();
-    return entries.size > 0 && entries.has(identify(object));
+    return entries.size > 0 ? entries.get(identify(object)) : undefined;
   }
 
   list(): MapIterator<DamagedObject> {
@@ -100,17 +109,25 @@ export class DamagedObjects {
     return [...this.list().take(DAMAGED_OBJECTS_NAMED_MAX).map(describeObject)];
   }
 
-  /** Records damage. If the disk refuses the marker file, the entry lasts until a restart. */
-  add(object: ObjectIdentity, reason: string): void {
-    if (this.has(object) || this.size >= LIMITS.damagedObjectsMax) return;
-    const { bucket, key, versionId, etag, modifiedMs } = object;
-    const entry = { bucket, key, versionId, etag, modifiedMs, reason, foundMs: Date.now() };
+  /**
+   * Records damage, or the new hash of known damage. If the disk refuses the marker file, the entry
+   * lasts until a restart.
+   */
+  add(object: FoundDamage, reason: string): void {
+    const { bucket, key, versionId, etag, modifiedMs, foundHash } = object;
+    const known = this.find(object);
+    if (known === undefined && this.size >= LIMITS.damagedObjectsMax) return;
+    if (known !== undefined && (foundHash === undefined || foundHash === known.foundHash)) return;
+    const entry: DamagedObject = known ??
+      { bucket, key, versionId, etag, modifiedMs, reason, foundMs: Date.now() };
+    if (foundHash !== undefined) entry.foundHash = foundHash;
     const id = identify(entry);
     this.#entries.set(id, entry);
     try {
       this.#save(id, entry);
       this.#publish();
     } catch {
+      if (known !== undefined) return;
       this.#unsaved.add(id);
       Atomics.store(this.#shared, UNSAVED, 1);
     }

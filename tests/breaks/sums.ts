@@ -26,7 +26,7 @@ export const SUMS: readonly Break[] = [
   {
     name: "a download without sums ignores the hash",
     file: "standalone/objects/read_verifier.ts",
-    change: ["if (hash.digest() !== expected) {", "if (false) {"],
+    change: ["if (found !== expected) {", "if (false) {"],
     caughtBy: [TESTS, "no read or copy passes a damaged piece"],
   },
   {

@@ -9,6 +9,7 @@ import { openFileStore } from "../../src/standalone/file_store.ts";
 import { PIECE_BYTES } from "../../src/standalone/files/sums/piece_sums.ts";
 import { SumStore } from "../../src/standalone/files/sums/sum_store.ts";
 import { sumsPath, SumTable } from "../../src/standalone/files/sums/sum_table.ts";
+import { retryOnChange } from "../../src/store/blobs.ts";
 import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
 import {
   at,
@@ -173,6 +174,32 @@ for (const [place, options] of Object.entries(PLACES)) {
     assertEquals(md5((await world.download(() => Deno.utime(world.path, 9, 9))).bytes), md5(BODY));
     assertRange(await world.read(LATE), LATE);
     world.assertNoAlarm();
+  });
+
+  Deno.test(`in ${place}, a damaged file is edited by other bytes with a new time`, async () => {
+    const ignore = () => {};
+    const finders = {
+      download: (world) => assertRejects(() => retryOnChange(() => world.read()), ObjectDamaged),
+      async scrub({ store: { index: { integrity } } }) {
+        const problem = (_finding, object) => integrity.damaged.add(object, "a wrong hash");
+        const watch = { progress: ignore, passed: ignore, verified: ignore, skipped: ignore };
+        await integrity.check({ ...watch, pace: unpaced, problem }, undefined);
+      },
+    };
+    for (const [size, finder] of [[9000, "download"], [2e5, "download"], [2e5, "scrub"]]) {
+      for (const isTouched of [false, true]) {
+        await using world = await openWorld(options);
+        await world.add(BODY.subarray(0, size));
+        await world.reopen(() => flipByte(world.path, 5)); // A write through mmap looks like this.
+        await finders[finder](world);
+        await world.reopen();
+        if (isTouched) Deno.utimeSync(world.path, 15e8, 15e8 + 0.5);
+        await assertRejects(() => world.read(), ObjectDamaged);
+        world.edit(99, new Uint8Array(9));
+        assertEquals(md5(await world.read()), md5(Deno.readFileSync(world.path)));
+        world.assertNoAlarm();
+      }
+    }
   });
 
   Deno.test(`in ${place}, a second write within one coarse mtime is an edit`, async () => {

@@ -2,7 +2,7 @@
 
 import { oneLine } from "../../base/one_line.ts";
 import type { ReportStyle } from "../../base/report_style.ts";
-import type { ObjectIdentity } from "../../store/damaged_objects.ts";
+import type { FoundDamage } from "../../store/damaged_objects.ts";
 import type { ObjectMeta } from "../../store/object_store.ts";
 import type { AccountItem } from "../account.ts";
 
@@ -66,7 +66,7 @@ export interface CheckWatch {
   /** Reports progress. The check chooses the unit of `done` and `total`. */
   progress(done: number, total: number, subject: string): void;
   /** `object` is set if the problem is unrepaired damage to the bytes of that version. */
-  problem(problem: CheckProblem, object?: ObjectIdentity): void;
+  problem(problem: CheckProblem, object?: FoundDamage): void;
   /** Throttles the check after each step, which read `bytes`. If it throws, the check ends. */
   pace(bytes: number): Promise<void>;
   /**

@@ -381,7 +381,7 @@ export class StoreCheck {
     const isDamaged = !isDone && (kind === "damaged" || isBadSector);
     this.#watch.problem(
       { kind, subject, what, isRepaired: isDone, ...(isIntact(fault) && { isIntact: true }) },
-      isDamaged ? object : undefined,
+      isDamaged && object ? { ...object, foundHash: fault.hash } : undefined,
     );
   }
 

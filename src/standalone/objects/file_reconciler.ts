@@ -287,20 +287,23 @@ export class FileReconciler implements Disposable {
     }
     const info = objectInfo(row, this.#context.catalog.read.findBucket(bucket)?.versioning ?? null);
     const expected = findContentHash(info);
-    const isEqual = await this.#hasRecordedHash(row, found, pace);
-    // Known damage stays damage. Otherwise `touch` would send the damaged bytes to the replicas.
-    // A read-only folder is exempt, because zs3 could never repair the file there.
-    const isDamaged = damaged.has(info);
-    if (!isEqual && isWritten && (!isDamaged || tree.places.isReadOnly(bucket))) {
-      if (await this.#recordEdit(row, expected === undefined) && isDamaged) damaged.remove(info);
+    const foundHash = expected && await this.#hashAsRecorded(row, found, pace);
+    const isEqual = expected !== undefined && foundHash === expected;
+    const damage = damaged.find(info);
+    // Known damage needs other bytes too. Otherwise `touch` would send it to the replicas.
+    const isSameDamage = damage !== undefined && (damage.foundHash ?? foundHash) === foundHash;
+    if (!isEqual && isWritten && !isSameDamage) {
+      if (await this.#recordEdit(row, expected === undefined) && damage) damaged.remove(info);
       return true;
     }
-    const isDamage = !isEqual && expected !== undefined && !damaged.has(info);
-    if (isDamage && isJustChanged(found.stat)) await sleep(systemTimers, WATCHER_DELAY_MS);
+    const isDamage = !isEqual && expected !== undefined;
+    if (isDamage && !damage && isJustChanged(found.stat)) {
+      await sleep(systemTimers, WATCHER_DELAY_MS);
+    }
     await this.#changeRow(row, (change, current) => {
       const now = tree.findFile(bucket, key);
       if (now?.stat.size !== row.size || !isSameOrLonger(found, now)) return;
-      if (isDamage) damaged.add(info, WRONG_HASH);
+      if (isDamage) damaged.add({ ...info, foundHash }, WRONG_HASH);
       else if (isEqual && damaged.has(info)) damaged.remove(info);
       const ctime = ctimeToRecord(found.stat, readMs);
       change.updateObject({ ...current, mtime: found.stat.mtimeMs, ctime });
@@ -311,8 +314,10 @@ export class FileReconciler implements Disposable {
   /** Returns whether a stale file differs from its row only in its times. Records nothing. */
   async hasEqualBytes(bucket: string, key: string): Promise<boolean> {
     const comparable = await look(() => this.#findComparable(bucket, key));
-    return comparable !== undefined &&
-      await this.#hasRecordedHash(comparable.row, comparable.found);
+    if (comparable === undefined) return false;
+    const { row, found } = comparable;
+    const expected = findContentHash(objectInfo(row, null));
+    return expected !== undefined && await this.#hashAsRecorded(row, found) === expected;
   }
 
   /** Records durably that another program wrote to the key's file, which makes its row stale. */
@@ -380,18 +385,17 @@ export class FileReconciler implements Disposable {
     return read.isReturned(bucket, key, found.stat) ? undefined : { row, found };
   }
 
-  async #hasRecordedHash(
+  /** Hashes the file with the size and the parts of its row. */
+  async #hashAsRecorded(
     row: ObjectRow,
     { path }: FoundFile,
     pace?: HashOptions["pace"],
-  ): Promise<boolean> {
+  ): Promise<string | undefined> {
     const { catalog, files, sums } = this.#context;
-    const expected = findContentHash(objectInfo(row, null));
-    if (expected === undefined) return false;
     const parts = catalog.read.findObjectParts(row.bucket, row.key);
     const partSizes = filePartSizes(parts, row.meta);
     const { signal } = this.#closing;
-    return await hashFile(files, path, row.size, { partSizes, pace, signal, sums }) === expected;
+    return await hashFile(files, path, row.size, { partSizes, pace, signal, sums });
   }
 
   /** Replaces the row with one for its edited file. Returns false if either changes meanwhile. */

@@ -90,9 +90,13 @@ export function requireSound({ damaged, tree }: DamageContext, info: ObjectInfo)
 }
 
 /** Records a wrong hash and throws ObjectDamaged, unless the file may have been edited instead. */
-export function throwIfDamaged(context: DamageContext, blob: ObjectFile): void | Promise<void> {
+export function throwIfDamaged(
+  context: DamageContext,
+  blob: ObjectFile,
+  foundHash: string | undefined,
+): void | Promise<void> {
   return look(() => {
-    if (!recordDamage(context, blob)) return;
+    if (!recordDamage(context, blob, foundHash)) return;
     throw new ObjectDamaged(context.tree.places.folders.has(infoOf(blob)?.bucket ?? ""));
   });
 }
@@ -100,7 +104,11 @@ export function throwIfDamaged(context: DamageContext, blob: ObjectFile): void |
 /**
  * Records that a read found wrong bytes. Returns false if the file may have been edited instead.
  */
-export function recordDamage(context: DamageContext, blob: ObjectFile): boolean {
+export function recordDamage(
+  context: DamageContext,
+  blob: ObjectFile,
+  foundHash?: string,
+): boolean {
   const { files, damaged, tree } = context;
   const { path, stat: seen, hot } = blob;
   const stat = files.stat(path);
@@ -118,7 +126,7 @@ export function recordDamage(context: DamageContext, blob: ObjectFile): boolean 
     hot.isSuspect = true;
     return false;
   }
-  damaged.add(info, WRONG_HASH);
+  damaged.add({ ...info, foundHash }, WRONG_HASH);
   return true;
 }
 

@@ -33,8 +33,9 @@ export function createWholeCheck(
     // A one-shot hash avoids creating a native object for each small read.
     const hash = partSizes && new EtagHash(partSizes);
     hash?.update(bytes);
-    if ((hash?.digest() ?? hashAtOnce("md5", bytes)) === content.hash) return;
-    return Promise.resolve(throwIfDamaged(context, blob)).then(() => {
+    const found = hash?.digest() ?? hashAtOnce("md5", bytes);
+    if (found === content.hash) return;
+    return Promise.resolve(throwIfDamaged(context, blob, found)).then(() => {
       throw new BlobGone();
     });
   };
@@ -117,8 +118,9 @@ export class FileVerifier implements RangeVerifier {
         recorder.update(buffer);
         offset += buffer.length;
         if (offset < size) return buffer.length;
-        if (hash.digest() !== expected) {
-          await throwIfDamaged(this.#context, blob);
+        const found = hash.digest();
+        if (found !== expected) {
+          await throwIfDamaged(this.#context, blob, found);
           throw this.#changedError();
         }
         await recorder.save(expected);

@@ -70,10 +70,9 @@ export class SumsLearner implements AsyncDisposable {
     const { files, sums } = this.#context;
     const { blob, content: { hash, size } } = file;
     const partSizes = findPartSizes(this.#context, blob);
-    if (await hashFile(files, blob.path, size, { ...options, partSizes, sums }) === hash) {
-      return true;
-    }
-    await throwIfDamaged(this.#context, blob);
+    const found = await hashFile(files, blob.path, size, { ...options, partSizes, sums });
+    if (found === hash) return true;
+    await throwIfDamaged(this.#context, blob, found);
     return false;
   }
 

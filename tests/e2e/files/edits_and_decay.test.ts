@@ -122,10 +122,12 @@ Deno.test("edits and decay in a served folder", { ignore: !canRunUnprivileged() 
     assertEquals((await zs3.get(key)).hash, hash);
   });
 
-  await t.step("in a readonly folder, a new time makes the file an edit", async () => {
+  await t.step("in a readonly folder, only new bytes with a new time end the damage", async () => {
     const key = decayed.at(-1);
     await zs3.scrub();
     Deno.utimeSync(pathOf(key), new Date(), new Date());
+    assertEquals((await zs3.get(key)).status, 500);
+    Deno.writeFileSync(pathOf(key), patternBytes(Deno.statSync(pathOf(key)).size, 3));
     await zs3.scrub();
     assertEquals((await zs3.get(key)).hash, hashOf(pathOf(key)));
     assertEquals((await zs3.status()).scrub.damaged, []);
