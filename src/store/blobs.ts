@@ -36,8 +36,8 @@ export interface BlobTarget extends KeyAddress {
 /**
  * The reason for a read, which decides how an engine with files checks it.
  *
- * - "download": The bytes are checked, unless the operator has turned that off, or the check of a
- *   range would take too long.
+ * - "download": The bytes are checked, unless the operator has turned that off. A range fails with
+ *   SlowDown if its check takes too long.
  * - "partCopy": The bytes are always checked.
  * - "verification": The bytes are always checked, and the stream is read within `retryOnBlobGone`.
  * - "comparison": The caller compares the hash itself, as replication and restores do.

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { systemTimers } from "../../src/base/async/timers.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { removeDatabase } from "../../src/base/disk/rebuildable_database.ts";
@@ -333,61 +334,98 @@ Deno.test("random ranges of an object with uneven parts are right, and read only
   }
 });
 
-Deno.test("a range does not wait for a slow file, whose sums the hashing job then learns", async () => {
+/** Makes the 20 seconds of a range pass immediately, until the result is disposed. */
+function skipWaits() {
+  const { after } = systemTimers;
+  systemTimers.after = (ms, callback) => after(ms === 20_000 ? 0 : ms, callback);
+  return { [Symbol.dispose]: () => systemTimers.after = after };
+}
+
+async function assertSlowDown(read) {
+  using _skipped = skipWaits();
+  assertEquals((await assertRejects(read)).code, "SlowDown");
+}
+
+for (const isDamaged of [false, true]) {
+  const name = `ranges of a slow, ${isDamaged ? "damaged" : "sound"} file wait for one hash`;
+  Deno.test(name, async () => {
+    const { files, slowDown, countOpens } = slowFiles();
+    await using world = await openWorld({ files });
+    await put(world.store, "key", BODY);
+    await world.forgetSums();
+    if (isDamaged) await flipByte(world.path, LATE.start);
+    await world.store.head(at("key"));
+    const resume = slowDown();
+    await assertSlowDown(() => world.read(LATE));
+    await assertSlowDown(() => world.read({ start: 0, end: BODY.length - 1 }));
+    const reading = world.read(LATE);
+    await until(() => countOpens() === 4, "the third range");
+    resume();
+    if (isDamaged) await assertRejects(() => reading, ObjectDamaged);
+    else assertRange(await reading, LATE);
+    assertEquals(countOpens(), 4);
+  });
+}
+
+Deno.test("only four hashes continue after their ranges have stopped waiting", async () => {
+  const files = { ...diskFiles };
+  await using world = await openWorld({ files });
+  const keys = ["a", "b", "c", "d", "e"];
+  for (const [index, key] of keys.entries()) await put(world.store, key, patternBytes(2e5, index));
+  await world.forgetSums();
+  const slow = Promise.withResolvers();
+  files.open = (path) => {
+    const file = diskFiles.open(path);
+    const read = file.read.bind(file);
+    return Object.assign(file, { read: (buffer) => slow.promise.then(() => read(buffer)) });
+  };
+  for (const key of keys) await assertSlowDown(() => world.read({ start: 1, end: 9 }, key));
+  slow.resolve();
+  await world.untilWithoutSums(2e5);
+  assertRange(
+    await world.read({ start: 1, end: 9 }, "e"),
+    { start: 1, end: 9 },
+    patternBytes(2e5, 4),
+  );
+});
+
+Deno.test("on a full disk, a file is hashed once, even if its sums leave the memory", async () => {
   const { files, slowDown, countOpens } = slowFiles();
   await using world = await openWorld({ files });
   await put(world.store, "key", BODY);
+  files.space = (path) => ({ ...diskFiles.space(path), freeBytes: 0 });
   await world.forgetSums();
-  await world.store.head(at("key"));
-  const resume = slowDown();
-  assertRange(await world.read(LATE), LATE);
-  assertRange(await world.read(LATE), LATE);
-  assertEquals(countOpens(), 3);
-  resume();
-  await world.untilWithoutSums(BODY.length);
+  slowDown()();
   await world.store.index.integrity.hashing.run(unpaced);
-  await world.untilWithoutSums(0);
+  const { find } = SumStore.prototype;
+  using stack = new DisposableStack();
+  stack.defer(() => SumStore.prototype.find = find);
+  SumStore.prototype.find = () => undefined;
+  for (let count = 0; count < 3; count++) assertRange(await world.read(LATE), LATE);
+  assertEquals(countOpens(), 4);
 });
 
 for (const [place, stop] of [["middle", 10 * MiB], ["end", 10 * MiB + BODY.length]]) {
   Deno.test(`a whole download is checked if the sums of its ${place} are missing`, async () => {
-    const { files, slowDown } = slowFiles();
-    await using world = await openWorld({ files });
+    await using world = await openWorld();
     const bodies = [patternBytes(5 * MiB), patternBytes(5 * MiB, 2), BODY];
     await (await putInParts(world.store, "key", bodies))();
     await world.reopen(() => querySums(world, `DELETE FROM runs WHERE stop = ${stop}`));
     await flipByte(world.path, stop - 1);
-    const resume = slowDown();
-    // After this range has waited in vain, no other range waits for the hash.
-    await world.read({ start: stop - 9, end: stop - 5 });
-    resume();
     await assertRejects(() => world.read(), ObjectDamaged);
   });
 }
 
-Deno.test("a range without sums ends when the hashing job finds the damage", async () => {
-  const { files, slowDown } = slowFiles();
-  await using world = await openWorld({ files });
-  await put(world.store, "key", BODY);
+Deno.test("after a start, the hashing job learns all missing sums, and finds damage", async () => {
+  await using world = await openWorld();
+  await world.store.updateBucket(BUCKET, { versioning: "Enabled" });
+  for (const start of [0, 1]) await put(world.store, "other", BODY.slice(start));
+  await put(world.store, "key", BODY.slice(2));
   await world.forgetSums();
   await flipByte(world.path, LATE.start);
-  const resume = slowDown();
-  const { bytes, error } = await world.download(() => {
-    resume();
-    return world.store.index.integrity.hashing.run(unpaced);
-  }, { start: 1, end: BODY.length - 1 });
-  assert(error instanceof ObjectDamaged);
-  assert(bytes.length < LATE.start);
-});
-
-Deno.test("the hashing job learns the sums of a file whose download was abandoned", async () => {
-  await using world = await openWorld();
-  await put(world.store, "key", BODY);
-  await world.forgetSums();
-  await world.download(() => Promise.reject(new Error("the player has read enough")));
-  assertEquals(world.store.index.integrity.hashing.backlog, 1);
   await world.store.index.integrity.hashing.run(unpaced);
-  await world.untilWithoutSums(0);
+  await world.untilWithoutSums(BODY.length - 2);
+  assert(await world.store.isDamaged(at("key")));
 });
 
 Deno.test("an upload keeps its sums if sweeps run while its parts are joined", async () => {
@@ -480,7 +518,7 @@ Deno.test("the sums of 200 parts are joined in two transactions", async () => {
   }
 });
 
-Deno.test("a large file keeps its saved sums if saving them again fails", async () => {
+Deno.test("a failure to save the sums of a large file loses neither the saved nor the new ones", async () => {
   await using temp = await TempDir.make();
   Deno.mkdirSync(`${temp.path}/.index`);
   const content = { hash: md5(BODY), size: 1040 * MiB };
@@ -492,10 +530,8 @@ Deno.test("a large file keeps its saved sums if saving them again fails", async 
     await recorder.save(content.hash);
   }
   const listFound = () => [0, content.size - 1].map((offset) => !!sums.find(content, offset));
+  assertEquals(querySums({ dataDir: temp.path }, "DELETE FROM runs RETURNING id").length, 130);
   assertEquals(listFound(), [true, true]);
-  // Wrong sums that cannot be replaced must not fail a sound file.
-  sums.distrustSaved(content);
-  assertEquals(listFound(), [false, true]);
 });
 
 Deno.test("the sums of the smallest files take under 0.1% of their space", async () => {
@@ -535,6 +571,9 @@ for (const [name, options] of Object.entries(OPT_OUTS)) {
     assertEquals(md5(await world.read()), md5(Deno.readFileSync(world.path)));
     world.assertNoAlarm();
     await world.forgetSums();
+    await world.store.index.integrity.hashing.run(unpaced);
+    const onDisk = Deno.readFileSync(world.path);
+    assertRange(await world.read(LATE), LATE, onDisk);
     using source = await world.store.open({ ...at("key"), copiedTo: at("copy") });
     await assertRejects(() => new Response(source.body(LATE)).bytes(), ObjectDamaged);
   });

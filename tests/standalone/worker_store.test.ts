@@ -12,6 +12,9 @@ import { MD5_SLOTS } from "../../src/base/hashes/md5_memory.ts";
 import { MainThreadNeeded } from "../../src/base/main_thread_needed.ts";
 import { catalogPath } from "../../src/base/disk/data_dir.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
+import { removeDatabase } from "../../src/base/disk/rebuildable_database.ts";
+import { sumsPath } from "../../src/standalone/files/sums/sum_table.ts";
+import { readBytes } from "../contract/object_store/support.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { objectId } from "../../src/store/names.ts";
 import type * as api from "../../src/store/object_store.ts";
@@ -31,7 +34,10 @@ interface Threads {
   readonly worker: api.ObjectStore;
 }
 
-async function withThreads(use: (threads: Threads) => Promise<void>): Promise<void> {
+async function withThreads(
+  use: (threads: Threads) => Promise<void>,
+  verifiesReads = false,
+): Promise<void> {
   await using temp = await TempDir.make();
   const dataDir = temp.path;
   const changes = new Changes();
@@ -44,7 +50,7 @@ async function withThreads(use: (threads: Threads) => Promise<void>): Promise<vo
       diskNames,
       separateBuckets: [],
       isStrict: false,
-      verifiesReads: false,
+      verifiesReads,
       damaged: main.index.integrity.damaged.memory,
     }),
     storeWriter(main, main.blobs),
@@ -281,4 +287,15 @@ Deno.test({
       await mount.unmount();
       await assertRejects(() => worker.findBucket(BUCKET), MainThreadNeeded);
     }),
+});
+
+Deno.test("a worker leaves a range to the main thread until its file has sums", async () => {
+  await withThreads(async ({ dataDir, main, worker }) => {
+    await main.put(putRequest("key", bytes()));
+    await main.index.tree.flush();
+    removeDatabase(sumsPath(dataDir));
+    const read = (store) => readBytes(store, { bucket: BUCKET, key: "key" }, { start: 1, end: 9 });
+    await assertRejects(() => read(worker), MainThreadNeeded);
+    assertEquals(await read(main), await read(worker));
+  }, true);
 });

@@ -133,7 +133,7 @@ async function openStore(
     openPlace: (target) => channel.call("openPlace", target),
     makeRoom: (bucket, bytes, uploadId) => channel.call("makeRoom", bucket, bytes, uploadId),
     closePlace: (target, at) => channel.call("closePlace", target, at),
-    wantSums: (file) => channel.call("wantSums", file),
+    wantHash: (file) => channel.call("wantHash", file),
     put: (request) => channel.call("put", request),
     putPart: (request) => channel.call("putPart", request),
     delete: (...values) => channel.call("delete", ...values),

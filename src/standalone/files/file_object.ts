@@ -21,7 +21,8 @@ export interface RangeVerifier {
   covers(range: Span): boolean;
   /** Returns a short range, or undefined if its check has to wait. */
   readSync(reader: FileReader, range: Span): Uint8Array<ArrayBuffer> | undefined;
-  open(reader: FileReader, range: Span): ChunkSource;
+  /** `isRange` means that the caller has named the range, which may still be the whole file. */
+  open(reader: FileReader, range: Span, isRange: boolean): ChunkSource;
 }
 
 export interface FileReading {
@@ -74,7 +75,8 @@ export class FileObject implements OpenObject {
         return bytes;
       }
     }
-    const stream = openChunkStream(verifier?.open(reader, span) ?? openUnchecked(reader, span));
+    const source = verifier?.open(reader, span, range !== undefined);
+    const stream = openChunkStream(source ?? openUnchecked(reader, span));
     this.#isHandedOver = true;
     return stream;
   }

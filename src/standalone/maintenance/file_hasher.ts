@@ -2,8 +2,8 @@
  * Hashes in the background the files that were added by hand and got a placeholder ETag, because a
  * request could not wait for their hash. The ETag stays the same. The first hash proves nothing
  * about the bytes, but later damage is detected with it. The job also compares the files whose
- * times have changed with their recorded hashes, if no request has done so, and learns the sums of
- * the files that are being served without any.
+ * times have changed with their recorded hashes, if no request has done so, and after a start it
+ * learns the sums of the files that have none.
  */
 
 import { sleep, systemTimers } from "../../base/async/timers.ts";
@@ -20,8 +20,7 @@ import { ADOPTED_HASH_BYTES_MAX, type FileReconciler } from "../objects/file_rec
 import { hashFile } from "../files/file_hash.ts";
 import type { FileStoreContext } from "../objects/file_store_context.ts";
 import { findHashedFile, noncurrentInfo, type ObjectFile } from "../objects/object_file.ts";
-import type { WantedFile } from "../objects/sums_learner.ts";
-import { SumsSweep } from "./sums_sweep.ts";
+import { type FileAddress, SumsSweep } from "./sums_sweep.ts";
 import { BlobGone } from "../../store/blobs.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { look } from "../../base/disk/lookups.ts";
@@ -37,16 +36,19 @@ export class FileHasher {
   readonly #reconciler: FileReconciler;
   readonly #queue = new Map<string, KeyAddress>();
   /** The files that clients are reading, which precede the queue. */
-  readonly #wanted = new Map<string, WantedFile>();
+  readonly #wanted = new Map<string, KeyAddress>();
+  /** The remaining files without sums. Each step looks at one file or one batch of rows. */
+  #withoutSums: Iterator<FileAddress | undefined> | undefined;
   /** Whether the catalog may have unhashed files that are not in the queue. */
   #mustSearch = true;
+  #hasLearnedAll = false;
 
   constructor(context: FileStoreContext, reconciler: FileReconciler) {
     this.#context = context;
     this.#reconciler = reconciler;
     reconciler.onUnhashed = (target) => this.enqueue(target);
     context.learner.onWanted = (file) => {
-      const id = `${file.id ?? ""} ${objectId(file.bucket, file.key)}`;
+      const id = objectId(file.bucket, file.key);
       if (this.#wanted.size < QUEUED_FILES_MAX) this.#wanted.set(id, file);
     };
     this.sweep = new SumsSweep(context);
@@ -58,14 +60,15 @@ export class FileHasher {
 
   /** Hashes the waiting files. A file that cannot be read is left to the scrub. */
   async run(pace: Pace): Promise<void> {
-    await this.#learnWanted(pace);
+    await this.#hashWanted(pace);
     if (this.#mustSearch) await this.#search(pace);
     for (const [id, { bucket, key }] of this.#queue) {
       this.#queue.delete(id);
       await this.hashCurrent(bucket, key, pace).catch(leaveToScrub);
-      await this.#learnWanted(pace);
+      await this.#hashWanted(pace);
     }
     await this.sweep.runIfDue();
+    await this.#learnMissing(pace);
   }
 
   /** Records the key's file and its hash, unless the hash is known or the file changes. */
@@ -114,25 +117,39 @@ export class FileHasher {
     else this.#queue.set(objectId(target.bucket, target.key), target);
   }
 
-  async #learnWanted(pace: Pace): Promise<void> {
-    for (const [id, wanted] of this.#wanted) {
-      await this.#learn(wanted, pace).catch(leaveToScrub).finally(() => this.#wanted.delete(id));
+  async #hashWanted(pace: Pace): Promise<void> {
+    for (const [id, { bucket, key }] of this.#wanted) {
+      await this.hashCurrent(bucket, key, pace).catch(leaveToScrub)
+        .finally(() => this.#wanted.delete(id));
     }
   }
 
-  async #learn(wanted: WantedFile, pace: Pace): Promise<void> {
-    const { learner, sums } = this.#context;
-    const blob = await this.#findFile(wanted);
-    if (blob === undefined) return;
-    const file = findHashedFile(blob);
-    if (file !== undefined) {
-      if (sums.canLearn(file.content, wanted.offset)) await learner.learnAlone(file, { pace });
-    } else if (blob.noncurrent === undefined) {
-      await this.hashCurrent(wanted.bucket, wanted.key, pace);
-    } else await this.hashVersion(blob.noncurrent, blob.path, pace);
+  /** Goes through the catalog once. It pauses for files without a hash, and on a full disk. */
+  async #learnMissing(pace: Pace): Promise<void> {
+    const { sums } = this.#context;
+    while (!this.#hasLearnedAll && this.backlog === 0 && sums.canSave) {
+      // An error ends the generator, so the next run needs a new one.
+      const files = this.#withoutSums ??
+        this.sweep.listMissing().flatMap((it) => [...it, undefined]);
+      this.#withoutSums = undefined;
+      const { done = false, value: file } = files.next();
+      this.#withoutSums = files;
+      this.#hasLearnedAll = done;
+      if (file !== undefined) await this.#learn(file, pace).catch(leaveToScrub);
+      await pace(0);
+    }
   }
 
-  async #findFile({ bucket, key, id }: WantedFile): Promise<ObjectFile | undefined> {
+  async #learn(address: FileAddress, pace: Pace): Promise<void> {
+    const { damaged, learner, sums } = this.#context;
+    const blob = await this.#findFile(address);
+    const file = blob && findHashedFile(blob);
+    if (file === undefined || damaged.has(file.info)) return;
+    // A range or an equal file may have added the sums since the catalog was read.
+    if (!sums.find(file.content, file.content.size - 1)) await learner.learnAlone(file, { pace });
+  }
+
+  async #findFile({ bucket, key, id }: FileAddress): Promise<ObjectFile | undefined> {
     if (id === undefined) {
       const located = await this.#reconciler.find(bucket, key);
       return located.kind === "file" ? located : undefined;

@@ -1,6 +1,6 @@
 /**
- * Compares the saved sums with the catalog. It removes the sums whose content is gone, and counts
- * the bytes that have none.
+ * Compares the saved sums with the catalog. It removes the sums whose content is gone, and finds
+ * the files that have none.
  */
 
 import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
@@ -8,7 +8,7 @@ import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts
 import { LIMITS } from "../../base/limits.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
-import type { ObjectInfo } from "../../store/object_store.ts";
+import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
 import { objectInfo, partInfo } from "../../store/rows/object_row.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { isLiveDraft, sumsIdOf } from "../files/sums/sum_store.ts";
@@ -25,6 +25,13 @@ interface Item {
   readonly size: number;
   /** Whether downloads depend on the sums. */
   readonly needsSums: boolean;
+  /** The file of an object. A part has none. */
+  readonly file?: FileAddress;
+}
+
+export interface FileAddress extends KeyAddress {
+  /** The `VersionRow.id` of a noncurrent version. */
+  readonly id?: string | undefined;
 }
 
 interface Comparison {
@@ -76,6 +83,16 @@ export class SumsSweep {
     this.#dueMs = performance.now() + Math.max(SWEEP_INTERVAL_MS_MIN, tookMs * SWEEP_SHARE);
   }
 
+  /** Yields the files that have a hash but lack sums, in batches that can be empty. */
+  *listMissing(): Generator<FileAddress[]> {
+    const { sums } = this.#context;
+    for (const items of this.#listItems()) {
+      yield items.flatMap(({ hash, size, needsSums, file }) =>
+        file && hash && needsSums && !sums.find({ hash, size }, size - 1) ? file : []
+      );
+    }
+  }
+
   async #compare(): Promise<Comparison> {
     const turn = new TimeSlice();
     // Sorted arrays need a fifth of the memory of a map.
@@ -102,7 +119,8 @@ export class SumsSweep {
     const { read } = this.#context.catalog;
     for (const bucket of read.listBucketNames()) {
       const isChecked = checksDownloads(this.#context, bucket);
-      const itemOf = (info: ObjectInfo, size: number): Item => ({
+      const itemOf = (info: ObjectInfo, size: number, id?: string): Item => ({
+        file: { bucket, key: info.key, id },
         hash: findContentHash(info),
         size,
         needsSums: isChecked && info.meta.encryption === undefined,
@@ -119,7 +137,7 @@ export class SumsSweep {
       for (const rows of read.allVersions(bucket, RESCAN_BATCH)) {
         yield rows.flatMap((row) => {
           const info = row.size > READ_WHOLE_BYTES_MAX ? noncurrentInfo(row) : undefined;
-          return info === undefined ? [] : itemOf(info, row.size);
+          return info === undefined ? [] : itemOf(info, row.size, row.id);
         });
       }
     }

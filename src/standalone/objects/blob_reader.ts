@@ -67,13 +67,14 @@ export class BlobReader {
     if (file === undefined) {
       const info = blob.hot?.info;
       if (info && hashStateOf(info) === NOT_HASHED) {
-        context.learner.onWanted({ bucket, key, offset: 0 });
+        context.learner.onWanted({ bucket, key });
       }
       return undefined;
     }
     // Only the hash tells an append from a longer rewrite in place.
     if (blob.hasGrown && size <= ADOPTED_HASH_BYTES_MAX) await requireSameStart(context, file);
-    return new FileVerifier(context, file, purpose);
+    const isExempt = purpose === "download" && !isChecked;
+    return isExempt ? undefined : new FileVerifier(context, file, purpose);
   }
 
   looksEncrypted(blob: FileBlob): boolean | Promise<boolean> {

@@ -15,7 +15,6 @@ import {
 } from "../../store/blobs.ts";
 import { findHashedFile, recordDamage, requireSound } from "./object_file.ts";
 import { FileVerifier } from "./read_verifier.ts";
-import type { WantedFile } from "./sums_learner.ts";
 import { allSettled } from "../../base/async/concurrency.ts";
 import { discardChunks, openChunkStream } from "../../base/http/chunk_stream.ts";
 import { multipartEtag } from "../../store/rules/multipart.ts";
@@ -148,7 +147,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   /** See `SumsLearner.onWanted`. */
-  wantSums(file: WantedFile): void {
+  wantHash(file: KeyAddress): void {
     this.#context.learner.onWanted(file);
   }
 
@@ -171,7 +170,11 @@ export class FileBlobs implements Blobs<FileBlob> {
       if (hashed === undefined) return;
       const verifier = new FileVerifier(this.#context, hashed, "verification");
       const disk = tree.disks.of(hashed.info.bucket);
-      const source = verifier.open(new FileReader(readable, disk, size), { start: 0, end: size });
+      const source = verifier.open(
+        new FileReader(readable, disk, size),
+        { start: 0, end: size },
+        false,
+      );
       await discardChunks(openChunkStream(source));
     };
     await this.#requireRoom(to.bucket, size);

@@ -13,7 +13,10 @@ import type { FileReader } from "../files/file_reader.ts";
 import { CheckedRange, type PieceCheck, readCheckedSync } from "../files/sums/checked_range.ts";
 import type { Run, Span } from "../files/sums/piece_sums.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
-import { findPartSizes, type HashedFile, requireSound, throwIfDamaged } from "./object_file.ts";
+import { findPartSizes, type HashedFile, throwIfDamaged } from "./object_file.ts";
+
+/** The longest wait of a ranged download for sums. Clients time out after 30 or 60 seconds. */
+const RANGE_WAIT_MS_MAX = 20_000;
 
 type Context = Pick<
   FileStoreContext,
@@ -69,13 +72,18 @@ export class FileVerifier implements RangeVerifier {
   }
 
   readSync(reader: FileReader, range: Span): Uint8Array<ArrayBuffer> | undefined {
-    return readCheckedSync(reader, range, this.#pieceCheck(reader, range));
+    return readCheckedSync(reader, range, this.#pieceCheck(reader, false));
   }
 
-  open(reader: FileReader, range: Span): ChunkSource {
-    return this.#isWhole(range) && this.#find(0) === undefined
-      ? this.#openLearning(reader)
-      : new CheckedRange(reader, range, this.#pieceCheck(reader, range));
+  open(reader: FileReader, range: Span, isRange: boolean): ChunkSource {
+    // A player asks for the range `0-`, and would not wait for the hash at its end.
+    const isRangedDownload = isRange && this.#purpose === "download";
+    if (this.#find(range.start) === undefined) {
+      // On the main thread, the ranges of all connections share one pass over the file.
+      if (isRangedDownload) this.#context.catalog.requireWriter();
+      else if (this.#isWhole(range)) return this.#openLearning(reader);
+    }
+    return new CheckedRange(reader, range, this.#pieceCheck(reader, isRangedDownload));
   }
 
   #isWhole({ start, end }: Span): boolean {
@@ -86,19 +94,11 @@ export class FileVerifier implements RangeVerifier {
     return this.#context.sums.find(this.#file.content, offset);
   }
 
-  #pieceCheck(reader: FileReader, range: Span): PieceCheck {
-    let hasWaited = false;
+  #pieceCheck(reader: FileReader, isRangedDownload: boolean): PieceCheck {
     return {
       find: (offset) => this.#find(offset),
-      mayGoUnchecked: async (offset) => {
-        if (this.#purpose !== "download" || this.#isWhole(range)) return false;
-        // The hashing job may have found damage since the read began.
-        requireSound(this.#context, this.#file.info);
-        if (hasWaited) return true;
-        hasWaited = true;
-        return await unlessGone(this.#context.learner.learnBriefly(this.#file, offset));
-      },
-      prove: () => this.#prove(reader),
+      isProven: () => isRangedDownload && this.#context.learner.isProven(this.#file),
+      prove: () => this.#prove(reader, isRangedDownload ? RANGE_WAIT_MS_MAX : undefined),
       noteWrongSum: () => this.#context.sums.distrustSaved(this.#file.content),
     };
   }
@@ -128,18 +128,16 @@ export class FileVerifier implements RangeVerifier {
       },
       close: () => {
         reader.close();
-        // A player asks for the range `0-`, and closes the connection when it has enough.
-        if (offset < size) this.#context.learner.want(this.#file, 0);
         void recorder[Symbol.asyncDispose]();
       },
     };
   }
 
-  async #prove(reader: FileReader): Promise<void> {
+  async #prove(reader: FileReader, waitMsMax: number | undefined): Promise<void> {
     const { content: { hash, size } } = this.#file;
     if (
       await this.#findState() === "present" &&
-      await unlessGone(this.#context.learner.learn(this.#file))
+      await this.#context.learner.learn(this.#file, waitMsMax).catch(ignoreThrown(BlobGone))
     ) return;
     // Only this read still has a file that was replaced or moved, and it may well be sound.
     if (await this.#findState() === "replaced") {
@@ -169,8 +167,4 @@ export class FileVerifier implements RangeVerifier {
   #changedError(): Error {
     return this.#purpose === "verification" ? new BlobGone() : new ChangedWhileRead();
   }
-}
-
-async function unlessGone(learning: Promise<boolean>): Promise<boolean> {
-  return await learning.catch(ignoreThrown(BlobGone)) ?? false;
 }

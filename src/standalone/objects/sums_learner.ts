@@ -16,35 +16,26 @@ import {
 } from "./object_file.ts";
 import type { SumStore } from "../files/sums/sum_store.ts";
 
-/** The time for which the first range of a file waits for its sums. A film must start. */
-const FIRST_RANGE_WAIT_MS = 1000;
-const POSTPONED_FILES_MAX = 1000;
-
-/** A file that is being served without sums. */
-export interface WantedFile extends KeyAddress {
-  /** The `VersionRow.id` of a noncurrent version. */
-  readonly id?: string | undefined;
-  /** The offset at which a read has missed the sums. */
-  readonly offset: number;
-}
+/** The number of passes, oldest first, that continue when their requests have stopped waiting. */
+const LASTING_PASSES_MAX = 4;
+const PROVEN_FILES_MAX = 10_000;
+const STILL_LEARNING = "The object's file is being verified before its first range; try again.";
 
 interface Pass {
   readonly outcome: Promise<boolean>;
   readonly stop: AbortController;
-  /** Whether a request waits for the outcome however long it takes. */
-  isNeeded: boolean;
-  /** The wait that all ranges share. */
-  briefWait?: Promise<boolean | undefined>;
+  /** The number of requests that wait for the outcome. */
+  waiters: number;
 }
 
 export class SumsLearner implements AsyncDisposable {
-  /** Receives the files that are being served without sums. */
-  onWanted: (file: WantedFile) => void = () => {};
+  /** Receives the keys whose files are being served without a hash. */
+  onWanted: (target: KeyAddress) => void = () => {};
   readonly #context: DamageContext & { readonly sums: SumStore };
   readonly #passes = new Map<string, Pass>();
-  /** The files for which a range has waited in vain. */
-  readonly #postponed = new LRUCache<string, true>({
-    maxSize: POSTPONED_FILES_MAX,
+  /** The files that passed their hash while the disk had no room for their sums. */
+  readonly #proven = new LRUCache<string, true>({
+    maxSize: PROVEN_FILES_MAX,
     sizeCalculation: () => 1,
   });
 
@@ -54,12 +45,25 @@ export class SumsLearner implements AsyncDisposable {
 
   /**
    * Returns true if the file has its hash, and false if it was edited or replaced. Otherwise
-   * records the damage and throws ObjectDamaged.
+   * records the damage and throws ObjectDamaged. Throws SlowDown after `waitMsMax`.
    */
-  learn(file: HashedFile): Promise<boolean> {
+  async learn(file: HashedFile, waitMsMax?: number): Promise<boolean> {
     const pass = this.#join(file);
-    pass.isNeeded = true;
-    return pass.outcome;
+    pass.waiters++;
+    const waiting = waitMsMax === undefined
+      ? pass.outcome
+      : waitAtMost(systemTimers, waitMsMax, pass.outcome);
+    const isSound = await waiting.finally(() => pass.waiters--);
+    if (isSound !== undefined) return isSound;
+    // A thumbnailer would otherwise leave one pass for each film of a library.
+    const isLasting = this.#passes.values().take(LASTING_PASSES_MAX).some((it) => it === pass);
+    if (pass.waiters === 0 && !isLasting) pass.stop.abort();
+    throw new S3Error("SlowDown", { message: STILL_LEARNING });
+  }
+
+  /** Returns whether the file has passed its hash, and another pass could not save its sums. */
+  isProven(file: HashedFile): boolean {
+    return this.#proven.get(idOf(file)) === true && !this.#context.sums.canSave;
   }
 
   /** Works like `learn` for a background job, for whose pace no request must wait. */
@@ -71,29 +75,9 @@ export class SumsLearner implements AsyncDisposable {
     const { blob, content: { hash, size } } = file;
     const partSizes = findPartSizes(this.#context, blob);
     const found = await hashFile(files, blob.path, size, { ...options, partSizes, sums });
-    if (found === hash) return true;
-    await throwIfDamaged(this.#context, blob, found);
-    return false;
-  }
-
-  /**
-   * Works like `learn`, but leaves a file that takes too long to the hashing job, and then returns
-   * true. Later calls for that file return immediately.
-   */
-  async learnBriefly(file: HashedFile, offset: number): Promise<boolean> {
-    const id = idOf(file);
-    if (!this.#postponed.has(id)) {
-      const pass = this.#join(file);
-      const isSound = await (pass.briefWait ??= this.#waitBriefly(id, pass));
-      if (isSound !== undefined) return isSound;
-    }
-    this.want(file, offset);
-    return true;
-  }
-
-  /** Puts the file at the front of the hashing job's queue. */
-  want({ blob: { noncurrent }, info: { bucket, key } }: HashedFile, offset: number): void {
-    this.onWanted({ bucket, key, id: noncurrent?.id, offset });
+    if (found !== hash) await throwIfDamaged(this.#context, blob, found);
+    else if (!sums.canSave) this.#proven.set(idOf(file), true);
+    return found === hash;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -110,17 +94,9 @@ export class SumsLearner implements AsyncDisposable {
     const outcome = this.learnAlone(file, { signal: stop.signal }).finally(() => {
       if (this.#passes.get(id) === pass) this.#passes.delete(id);
     });
-    const pass: Pass = { outcome, stop, isNeeded: false };
+    const pass: Pass = { outcome, stop, waiters: 0 };
     this.#passes.set(id, pass);
     return pass;
-  }
-
-  async #waitBriefly(id: string, pass: Pass): Promise<boolean | undefined> {
-    const isSound = await waitAtMost(systemTimers, FIRST_RANGE_WAIT_MS, pass.outcome);
-    if (isSound !== undefined) return isSound;
-    this.#postponed.set(id, true);
-    if (!pass.isNeeded) pass.stop.abort();
-    return undefined;
   }
 }
 

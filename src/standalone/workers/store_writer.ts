@@ -5,7 +5,6 @@ import { releaseRings } from "../../base/hashes/ring_md5.ts";
 import type { BlobTarget } from "../../store/blobs.ts";
 import { type BodyPlace, type FileBlobs, receivedBlob } from "../objects/file_blobs.ts";
 import { ReceivedFile } from "../files/part_places.ts";
-import type { WantedFile } from "../objects/sums_learner.ts";
 import { HashedBody } from "../../store/hashed_body.ts";
 import type * as api from "../../store/object_store.ts";
 
@@ -18,7 +17,7 @@ export interface StoreWriter {
   /** Releases the destination of a body that was not received completely. */
   closePlace(target: BlobTarget, at: BodyPlace): Promise<void>;
   /** Puts a file at the front of the hashing job's queue. */
-  wantSums(file: WantedFile): Promise<void>;
+  wantHash(file: api.KeyAddress): Promise<void>;
   put(request: Whole<api.PutRequest>): Promise<api.ObjectInfo>;
   putPart(request: Whole<api.PutPartRequest>): Promise<api.PartInfo>;
   delete: api.ObjectStore["delete"];
@@ -74,7 +73,7 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
     },
     makeRoom: (bucket, bytes, uploadId) => blobs.makeRoom(bucket, bytes, uploadId),
     closePlace: discard,
-    wantSums: (file) => Promise.resolve(blobs.wantSums(file)),
+    wantHash: (file) => Promise.resolve(blobs.wantHash(file)),
     delete: (target, condition, cause) => store.delete(target, condition, cause),
     put: (request) => write(request, request, (fields) => store.put({ ...request, ...fields })),
     putPart: (request) =>

@@ -26,7 +26,7 @@ export function openWorkerStore(shared: SharedStore, writer: StoreWriter): Worke
   const context = openSharedContext(shared);
   const index = new FileIndex(context);
   // If the message is lost, the next range sends it again.
-  context.learner.onWanted = (file) => void writer.wantSums(file).catch(() => {});
+  context.learner.onWanted = (file) => void writer.wantHash(file).catch(() => {});
   const fileBlobs = new FileBlobs(context);
   const blobs = onlyListed<Blobs<FileBlob>>({
     requireSound(info) {

@@ -7,8 +7,8 @@ import { matchesRun, PIECE_BYTES, piecesAround, type Run, type Span } from "./pi
 /** The source of one file's sums, which also decides what happens without them. */
 export interface PieceCheck {
   find(offset: number): Run | undefined;
-  /** Waits for missing sums, if the read does that. Returns false if it must call `prove`. */
-  mayGoUnchecked(offset: number): Promise<boolean>;
+  /** Returns whether a read without sums may rely on an earlier proof. */
+  isProven(): boolean;
   /** Compares the whole file with its hash, and replaces its sums. Throws unless it is sound. */
   prove(): Promise<void>;
   /** Reports that a sum has differed, although `prove` has found the file sound. */
@@ -73,9 +73,8 @@ export class CheckedRange implements ChunkSource {
 
   /** Returns 0 if the read must be repeated with new sums. */
   async #readWithoutSums(buffer: Uint8Array, isPaced: boolean): Promise<number> {
-    // The sums of a large file that has just been proven are missing if the disk is full.
-    const isProven = this.#provenAt !== undefined;
-    if (!isProven && !await this.#check.mayGoUnchecked(this.#offset)) await this.#prove();
+    // The sums of a huge file that has just been proven are missing if the disk is full.
+    if (this.#provenAt === undefined && !this.#check.isProven()) await this.#prove();
     if (this.#findRun() !== undefined) return 0;
     await this.#file.fill(buffer, this.#offset, isPaced);
     return buffer.length;

@@ -5,13 +5,16 @@
 
 import { LRUCache } from "lru-cache";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
-import { KiB } from "../../../base/limits.ts";
+import { KiB, MiB } from "../../../base/limits.ts";
+import { scaleToBudget } from "../../../base/memory.ts";
 import { type Run, RunBuilder } from "./piece_sums.ts";
 import type { SumTable } from "./sum_table.ts";
 
-/** The runs that are held in memory or changed at a time. They describe 1 GiB. */
+/** The runs that are saved or changed at a time. They describe 1 GiB. */
 const BATCH_RUNS = 128;
 const CACHED_BYTES_MAX = 512 * KiB;
+/** The memory for the sums that a full disk cannot take. They describe about 90 GiB. */
+const UNSAVED_BYTES_MAX = 8 * MiB;
 /** The memory of a run apart from its sums. */
 const RUN_OVERHEAD_BYTES = 200;
 const DRAFT_IDS_PER_MS = 1000;
@@ -46,10 +49,9 @@ export function isLiveDraft(id: number): boolean {
   return -id >= Math.floor(performance.timeOrigin) * DRAFT_IDS_PER_MS;
 }
 
-interface Cached {
+/** The runs of a content that could not be saved. They cover only the start of a huge file. */
+interface Unsaved {
   readonly runs: readonly Run[];
-  /** Whether the runs could not be saved. They cover only the end of a file above 1 GiB. */
-  readonly isUnsaved: boolean;
   /** Whether the saved runs are wrong, and could not be replaced. */
   isSavedWrong?: boolean;
 }
@@ -57,27 +59,38 @@ interface Cached {
 export class SumStore implements Disposable {
   readonly #table: SumTable | undefined;
   readonly #hasRoom: () => boolean;
-  /** The run that was read last, or the runs that could not be saved, by id. */
-  readonly #cached = new LRUCache<number, Cached>({
+  /** The saved run that was read last, by id. */
+  readonly #cached = new LRUCache<number, Run>({
     maxSize: CACHED_BYTES_MAX,
-    sizeCalculation: ({ runs }) =>
-      runs.reduce((bytes, { sums }) => bytes + sums.length + RUN_OVERHEAD_BYTES, 1),
+    sizeCalculation: bytesOf,
   });
+  readonly #unsaved: LRUCache<number, Unsaved>;
 
   constructor({ table, hasRoom = () => true }: SumStoreOptions) {
     this.#table = table;
     this.#hasRoom = hasRoom;
+    this.#unsaved = new LRUCache({
+      maxSize: table === undefined ? CACHED_BYTES_MAX : scaleToBudget(UNSAVED_BYTES_MAX),
+      sizeCalculation: ({ runs }) => runs.reduce((bytes, run) => bytes + bytesOf(run), 1),
+    });
+  }
+
+  /** Whether there is a file for new sums, and room for them. */
+  get canSave(): boolean {
+    return this.#table !== undefined && this.#hasRoom();
   }
 
   /** Returns the run that contains the offset. It may be wrong, but lies within the content. */
   find({ hash, size }: Content, offset: number): Run | undefined {
     const id = sumsIdOf(hash);
     const contains = ({ start, end }: Run) => start <= offset && offset < end && end <= size;
+    const unsaved = this.#unsaved.get(id);
+    const known = unsaved?.runs.find(contains);
+    if (known !== undefined || unsaved?.isSavedWrong) return known;
     const cached = this.#cached.get(id);
-    const known = cached?.runs.find(contains);
-    if (known !== undefined || cached?.isSavedWrong) return known;
+    if (cached !== undefined && contains(cached)) return cached;
     const run = this.#table?.list(id, offset, 1).find(contains);
-    if (run && !cached?.isUnsaved) this.#cached.set(id, { runs: [run], isUnsaved: false });
+    if (run !== undefined) this.#cached.set(id, run);
     return run;
   }
 
@@ -85,20 +98,20 @@ export class SumStore implements Disposable {
    * Ignores the saved runs, which a sound file has contradicted, unless they have been replaced.
    */
   distrustSaved({ hash }: Content): void {
-    const cached = this.#cached.peek(sumsIdOf(hash));
-    if (cached?.isUnsaved) cached.isSavedWrong = true;
-  }
-
-  /** Returns whether reading the content could add a run at the offset. */
-  canLearn(content: Content, offset: number): boolean {
-    return !this.#cached.peek(sumsIdOf(content.hash))?.isUnsaved && !this.find(content, offset);
+    const unsaved = this.#unsaved.peek(sumsIdOf(hash));
+    if (unsaved !== undefined) unsaved.isSavedWrong = true;
   }
 
   record(): SumRecorder {
     let held: Run[] = [];
-    /** The id of the runs that did not fit into memory, and their end. */
+    /** The id of the batches that were saved before the hash was known, and their end. */
     let draft: { readonly id: number; size: number } | undefined;
+    /** The runs that stay in memory if they cannot be saved. */
+    const retained: Run[] = [];
+    let computedBytes = 0;
     const builder = new RunBuilder((run) => {
+      computedBytes += bytesOf(run);
+      if (computedBytes < this.#unsaved.maxSize) retained.push(run);
       if (held.length === BATCH_RUNS) {
         draft ??= { id: newDraftId(), size: 0 };
         draft.size = run.start;
@@ -113,8 +126,9 @@ export class SumStore implements Disposable {
         builder.end();
         const id = sumsIdOf(hash);
         const isBegun = draft === undefined || await this.#copy([draft], id);
-        if (isBegun && this.#write(id, held)) this.#cached.delete(id);
-        else this.#cached.set(id, { ...this.#cached.peek(id), runs: held, isUnsaved: true });
+        this.#cached.delete(id);
+        if (isBegun && this.#write(id, held)) this.#unsaved.delete(id);
+        else this.#unsaved.set(id, { ...this.#unsaved.peek(id), runs: retained });
       },
       [Symbol.asyncDispose]: async () => {
         if (draft !== undefined) await this.remove(draft.id);
@@ -141,6 +155,7 @@ export class SumStore implements Disposable {
 
   async remove(id: number, turn = new TimeSlice()): Promise<void> {
     this.#cached.delete(id);
+    this.#unsaved.delete(id);
     do if (turn.isOver) await turn.rest(); while (this.#table?.remove(id, BATCH_RUNS));
   }
 
@@ -176,8 +191,12 @@ export class SumStore implements Disposable {
   }
 
   #write(id: number, runs: readonly Run[]): boolean {
-    return this.#table !== undefined && this.#hasRoom() && this.#table.replace(id, runs);
+    return this.canSave && this.#table?.replace(id, runs) === true;
   }
+}
+
+function bytesOf({ sums }: Run): number {
+  return sums.length + RUN_OVERHEAD_BYTES;
 }
 
 /** Returns a negative id that contains the time, so that the drafts of a dead process are known. */
