@@ -1,6 +1,6 @@
 /**
- * Reads and writes ACLs, for which Deno has no call. Only this module and the cipher's may call
- * native code, which scripts/lint/native_code.ts enforces.
+ * Reads and writes ACLs, and sets one flag of btrfs, for which Deno has no calls. Only this module
+ * and the cipher's may call native code, which scripts/lint/native_code.ts enforces.
  *
  * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as
  * "u::rwx,u:1000:r-x,g::---,m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit
@@ -206,4 +206,29 @@ export function createAclCalls() {
       throw failure(libc.errno.getInt32(), "lsetxattr", path);
     },
   };
+}
+
+/**
+ * Creates an empty file that btrfs overwrites in place, as after `chattr +C`. If this process may
+ * not call the C library, the file is an ordinary one.
+ */
+export function createOverwritable(path: string): void {
+  const FS_IOC_SETFLAGS = 0x40086602n;
+  const FS_NOCOW_FL = 0x800000n;
+  const O_CLOEXEC = 0o2000000;
+  Deno.writeFileSync(path, new Uint8Array());
+  if (createAclCalls().findObstacle() !== undefined) return;
+  const library = Deno.dlopen("libc.so.6", {
+    open: { parameters: ["buffer", "i32"], result: "i32" },
+    ioctl: { parameters: ["i32", "usize", "buffer"], result: "i32" },
+    close: { parameters: ["i32"], result: "i32" },
+  });
+  const { open, ioctl, close } = library.symbols;
+  const descriptor = open(new TextEncoder().encode(`${path}\0`), O_CLOEXEC);
+  // btrfs refuses the flag until an inherited flag for compression has been cleared.
+  for (const flags of [0n, FS_NOCOW_FL]) {
+    ioctl(descriptor, FS_IOC_SETFLAGS, BigUint64Array.of(flags));
+  }
+  close(descriptor);
+  library.close();
 }

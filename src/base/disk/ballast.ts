@@ -7,7 +7,9 @@
 import { randomBytes } from "node:crypto";
 import { unlessThrown } from "../errors.ts";
 import { MiB } from "../limits.ts";
+import { createOverwritable } from "./acl_calls.ts";
 import { findSpace } from "./disk_usage.ts";
+import { isBtrfs } from "./file_system_types.ts";
 import { diskFiles } from "./files.ts";
 
 const BALLAST_BYTES = MiB;
@@ -28,6 +30,8 @@ export async function holdBallast(folder: string, freeBytesMin: number): Promise
   if (diskFiles.stat(linkOf(folder)) !== undefined) diskFiles.remove(linkOf(folder));
   if (diskFiles.stat(pathOf(folder))?.size === BALLAST_BYTES) return;
   if (diskFiles.space(folder).freeBytes < freeBytesMin || isExhausted(folder)) return;
+  // The file can become the log only if it can be overwritten without space.
+  if (unlessThrown(Error, () => isBtrfs(folder))) createOverwritable(pathOf(folder));
   await Deno.writeFile(pathOf(folder), randomBytes(BALLAST_BYTES));
 }
 

@@ -1,4 +1,4 @@
-/** Recognizes the file systems whose inode numbers and directory times cannot be relied on. */
+/** Recognizes the file systems that need special treatment. */
 
 import { callsFor } from "./disk.ts";
 
@@ -8,10 +8,22 @@ const FOREIGN_TYPES = [
   0x65735546, 0x6a656a63, 0x1021997, 0x6969, 0xff534d42, 0xfe534d42, 0x4d44, 0x2011bab0,
 ];
 
+const BTRFS_TYPE = 0x9123683e;
+
 /**
- * Returns whether Linux reaches the path through FUSE, a network or FAT. Throws if statfs fails.
+ * Returns whether Linux reaches the path through FUSE, a network or FAT, whose inode numbers and
+ * directory times cannot be relied on. Throws if statfs fails.
  */
 export function isForeignFileSystem(path: string): boolean {
-  return Deno.build.os === "linux" &&
-    FOREIGN_TYPES.includes(callsFor(path).statfsSync(path).type >>> 0);
+  return FOREIGN_TYPES.includes(typeOf(path));
+}
+
+/** Throws if statfs fails. */
+export function isBtrfs(path: string): boolean {
+  return typeOf(path) === BTRFS_TYPE;
+}
+
+/** Returns 0 on other systems than Linux. */
+function typeOf(path: string): number {
+  return Deno.build.os === "linux" ? callsFor(path).statfsSync(path).type >>> 0 : 0;
 }

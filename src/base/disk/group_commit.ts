@@ -28,6 +28,7 @@ import {
 import { updateDamageMarker } from "./database_damage.ts";
 import { hasDamageMarker } from "./database_failure.ts";
 import { asStorageError, type Files, isDiskFull, type OpenFile } from "./files.ts";
+import { prepareSharedMemory } from "./shared_memory.ts";
 import { Statements } from "./statements.ts";
 import { DiskStalled } from "./disk_channel.ts";
 
@@ -505,14 +506,15 @@ export function watchFile(
 /** Connects exclusively if the disk has no room for an ordinary connection. */
 function connectAnyhow(options: GroupCommitOptions): Connection {
   const folder = dirname(options.path);
+  const mustShare = options.onReconnect === undefined;
   try {
-    return connect(options, false);
+    if (prepareSharedMemory(options.path) || mustShare) return connect(options, false);
   } catch (error) {
     // SQLite reports a shared-memory file that it cannot extend as an I/O error.
-    if (options.onReconnect === undefined || !isNoRoom(error) || !isExhausted(folder)) throw error;
-    spendBallastOnLog(folder, `${options.path}-wal`);
-    return connect(options, true);
+    if (mustShare || !isNoRoom(error) || !isExhausted(folder)) throw error;
   }
+  spendBallastOnLog(folder, `${options.path}-wal`);
+  return connect(options, true);
 }
 
 function isNoRoom(error: unknown): boolean {

@@ -4,7 +4,9 @@ import { TempDir } from "../temp_dir.ts";
 import { skipUnlessRequired } from "../clients/tools.ts";
 
 /** The file system type. exfat is case-insensitive. */
-export type DiskKind = "tmpfs" | "ext4" | "exfat";
+export type DiskKind = "tmpfs" | "ext4" | "exfat" | "btrfs";
+
+export const BTRFS_MIB_MIN = 120;
 
 export class SmallDisk implements AsyncDisposable {
   readonly #temp: TempDir;
@@ -29,10 +31,10 @@ export class SmallDisk implements AsyncDisposable {
         await run("truncate", ["-s", `${sizeMiB}M`, image]);
         const reserved = options.some((option) => option.startsWith("resuid=")) ? "20" : "0";
         if (kind === "ext4") await run("mkfs.ext4", ["-q", "-m", reserved, image]);
-        else await run("mkfs.exfat", [image]);
+        else await run(`mkfs.${kind}`, [image]);
         await run("mount", [
           "-t",
-          kind === "ext4" ? kind : "exfat-fuse",
+          kind === "exfat" ? "exfat-fuse" : kind,
           "-o",
           ["loop", ...options].join(),
           image,
@@ -60,7 +62,7 @@ export class SmallDisk implements AsyncDisposable {
 /** Returns whether this kind of disk can be mounted. If not, prints why its tests are skipped. */
 export async function isMountable(kind: DiskKind): Promise<boolean> {
   try {
-    await using _disk = await SmallDisk.mount(kind, 16);
+    await using _disk = await SmallDisk.mount(kind, kind === "btrfs" ? BTRFS_MIB_MIN : 16);
     return true;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);

@@ -10,6 +10,7 @@ import {
 } from "../../../base/disk/rebuildable_database.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import { hashToBytes } from "../block.ts";
+import { prepareSharedMemory } from "../../../base/disk/shared_memory.ts";
 import { Statements } from "../../../base/disk/statements.ts";
 
 export interface HeldBlock {
@@ -45,6 +46,7 @@ export class BlockIndex {
   /** Creates or opens the index. Throws if a newer version of zs3 wrote it. */
   static open(options: RebuildableOptions & { readonly durability: Durability }): BlockIndex {
     const synchronous = options.durability === "strict" ? "NORMAL" : "OFF";
+    prepareSharedMemory(options.path);
     return openRebuildable(options, (database) => {
       database.exec(
         `PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}; PRAGMA cache_size = -8192`,

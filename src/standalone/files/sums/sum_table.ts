@@ -8,6 +8,7 @@ import { isDamage } from "../../../base/disk/database_failure.ts";
 import { diskFiles, type Files } from "../../../base/disk/files.ts";
 import { watchFile } from "../../../base/disk/group_commit.ts";
 import { removeDatabase } from "../../../base/disk/rebuildable_database.ts";
+import { prepareSharedMemory } from "../../../base/disk/shared_memory.ts";
 import { messageOf, unlessThrown } from "../../../base/errors.ts";
 import type { Run } from "./piece_sums.ts";
 
@@ -134,6 +135,7 @@ export class SumTable implements Disposable {
       if (wasConnected) { for (const end of ["-wal", "-shm"]) diskFiles.remove(this.#path + end); }
       unlessThrown(Deno.errors.AlreadyExists, () => this.#files.create(this.#path).close());
     }
+    if (!prepareSharedMemory(this.#path)) return undefined;
     this.#connection = new Connection(this.#path);
     this.#connection.setUp();
     return this.#connection;
