@@ -1,4 +1,4 @@
-// Tags: own-process
+// Tags: slow
 /**
  * Tests overwrites on NFSv4 by a server that may not keep a file's group. The native calls are
  * real, but use an attribute that a local file system can store.
@@ -6,37 +6,31 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { createAclCalls } from "../../src/base/disk/acl_calls.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { describeLostAcls } from "../../src/standalone/files/foreign_acls.ts";
 import { BUCKET, put } from "../contract/object_store/support.ts";
+import { runTool } from "../support/clients/tools.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 /** Only root can give a file a foreign group, and set an attribute in the trusted namespace. */
 const ignore = Deno.build.os !== "linux" || Deno.uid() !== 0;
 const FAMILY = 4242;
-const NAME = Buffer.from("system.nfs4_acl\0");
-const STAND_IN = Buffer.from("trusted.nfs4_acl\0");
-const [ALLOW, DENY] = [0, 1];
+const STAND_IN = "trusted.nfs4";
+const ALLOW = 0;
+const DENY = 1;
 
-/** The mode that the server derives from the ACL of the running test. */
-let modeOfAcl: number;
-const { call } = Deno.UnsafeFnPointer.prototype;
-Deno.UnsafeFnPointer.prototype.call = function (...values) {
-  const [path, name, ...rest] = values;
-  if (!(name instanceof Uint8Array) || !NAME.equals(name)) return call.apply(this, values);
-  const isSetter = values.length === 5;
-  if (isSetter) Deno.chmodSync(Buffer.from(path).toString().slice(0, -1), modeOfAcl);
-  return call.call(this, path, STAND_IN, ...rest);
-};
+/** The module's own calls with another attribute. A disk's thread evaluates their text too. */
+const calls = new Function(
+  `return ${createAclCalls}`.replace('"system.nfs4_acl"', `"${STAND_IN}"`),
+)()();
 
-function setAcl(path: string, value: Buffer): void {
-  const libc = Deno.dlopen("libc.so.6", {
-    setxattr: { parameters: ["buffer", "buffer", "buffer", "usize", "i32"], result: "i32" },
-  });
-  const cPath = Buffer.from(`${path}\0`);
-  assertEquals(libc.symbols.setxattr(cPath, STAND_IN, value, BigInt(value.length), 0), 0);
-  libc.close();
+async function setAcl(path: string, value: Buffer): Promise<void> {
+  const script =
+    "import os, sys; os.setxattr(sys.argv[1], sys.argv[2], bytes.fromhex(sys.argv[3]))";
+  const words = ["-c", script, path, STAND_IN, value.toString("hex")];
+  await runTool({ path: "python3", version: "" }, words);
 }
 
 function encodeAcl(entries: [type: number, who: string][]): Buffer {
@@ -75,15 +69,21 @@ for (const [name, { mode, acl, expected, setOwner = refuse }] of Object.entries(
     for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
     Deno.writeTextFileSync(`${path}/key`, "old");
     Deno.chownSync(`${path}/key`, null, FAMILY);
-    Deno.chmodSync(`${path}/key`, modeOfAcl = mode);
-    setAcl(`${path}/key`, encodeAcl(acl));
+    Deno.chmodSync(`${path}/key`, mode);
+    await setAcl(`${path}/key`, encodeAcl(acl));
     const folders = new Map([[BUCKET, { path, isReadOnly: false }]]);
-    const files = { ...diskFiles, setOwner };
+    const copyForeignAcls = (from, to) => {
+      const copies = calls.copyForeign(from, to);
+      // An NFS server derives the mode from the ACL.
+      if (copies[0]?.isCopied) Deno.chmodSync(to, mode);
+      return copies;
+    };
+    const files = { ...diskFiles, setOwner, copyForeignAcls };
     await using store = await openFileStore({ dataDir, folders, files, durability: "relaxed" });
     await put(store, "key", "new");
     const stat = Deno.statSync(`${path}/key`);
     const isKept = setOwner === diskFiles.setOwner;
-    const hasAcl = diskFiles.copyForeignAcls(`${path}/key`, `${path}/key`).length > 0;
+    const hasAcl = calls.listForeign(`${path}/key`).length > 0;
     assertEquals([stat.mode & 0o777, stat.gid === FAMILY, hasAcl], [expected, isKept, isKept]);
     assertMatch(describeLostAcls(diskFiles, dataDir).join(), isKept ? /^$/ : /their NFSv4 ACL/);
   });

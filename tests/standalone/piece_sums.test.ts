@@ -518,7 +518,7 @@ Deno.test("the sums of 200 parts are joined in two transactions", async () => {
   }
 });
 
-Deno.test("a failure to save the sums of a large file loses neither the saved nor the new ones", async () => {
+Deno.test("a failed save loses neither the old nor the new sums of a large file", async () => {
   await using temp = await TempDir.make();
   Deno.mkdirSync(`${temp.path}/.index`);
   const content = { hash: md5(BODY), size: 1040 * MiB };
