@@ -204,11 +204,9 @@ async function respond<Own>(
   // The clock of `--testing` jumps, which would distort the times and durations in the log.
   const clock = state.testing === undefined ? state.services.clock : systemClock;
   const timeMs = clock.now();
-  const { remoteAddr: { hostname: address } } = info;
-  const { trustedProxies = [], isTls = false } = state;
-  const sender = trustedProxies.length === 0
-    ? { address, isSecure: isTls, tlsVersion: info.tlsVersion }
-    : senderOf(raw, address, trustedProxies, isTls, info.tlsVersion);
+  const { remoteAddr: { hostname: address }, tlsVersion } = info;
+  const { trustedProxies = [], isTls: isSecure = false } = state;
+  const sender = senderOf(raw, { address, isSecure, tlsVersion }, trustedProxies);
   const progress: Progress = { sender };
   const exchange = { raw, info, requestId, progress };
   let reply: Reply | Response;

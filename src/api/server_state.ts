@@ -44,7 +44,7 @@ export interface ServerOptions {
   readonly load?: SharedLoad;
   /** The idle timeout of a request body, by default LIMITS.bodyIdleMsMax. */
   readonly bodyIdleMsMax?: number;
-  /** The IP addresses of proxies that are trusted to report the client's address. */
+  /** The addresses and networks of proxies that are trusted to report the client's address. */
   readonly trustedProxies?: readonly string[];
   /** Selects the requests that a worker handles. Any other request throws MainThreadNeeded. */
   readonly workerHandles?: (recognized: Recognized, request: IncomingRequest) => boolean;

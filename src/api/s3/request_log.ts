@@ -59,6 +59,11 @@ export function describeRequest(
   reply: Reply,
 ): RequestRecord {
   const signer = caller?.kind === "signed" ? caller : undefined;
+  const reason = error
+    ? claimedKey?.refusal ?? findReason(error, caller, headers)
+    : describeRefusedKeys(reply.deleted);
+  const isDisputed = sender.reports?.isDisputed === true &&
+    (error ? error.code === "AccessDenied" : reason !== undefined);
   return {
     ...measured,
     // SDKs declare this length for a chunked upload, which has no Content-Length.
@@ -75,13 +80,17 @@ export function describeRequest(
     ...(error && { ...(isCacheRefusal && { isCacheRefusal }), ...(address && findFailure(error)) }),
     status: reply.status,
     errorCode: error?.code,
-    reason: error
-      ? claimedKey?.refusal ?? findReason(error, caller, headers)
-      : describeRefusedKeys(reply.deleted),
+    reason: isDisputed ? withProxyAdvice(reason, sender) : reason,
     deletedKeys: reply.deleted?.flatMap(({ key, error }) => error === undefined ? key : []),
     sentBytes: reply.size,
     isLaterRange: reply.status === 206 && !reply.headers["content-range"]?.startsWith("bytes 0-"),
   };
+}
+
+function withProxyAdvice(reason: string | undefined, { address }: Sender): string {
+  const advice = "A policy must allow both the sender and each address and scheme in the " +
+    `request's forwarding headers. If ${address} is your reverse proxy, add it to --trusted-proxy`;
+  return reason === undefined ? advice : `${reason.replace(/\.$/, "")}. ${advice}`;
 }
 
 const OWN_ERRORS = ["InternalError", "ServiceFailure", "ServiceUnavailable", "StorageFull"];

@@ -21,12 +21,24 @@ export interface PolicyBudget {
 }
 
 /** The client's address and transport security. */
-export interface Sender {
-  /** The client's IP address, or "" if it is unknown. */
+export interface Origin {
+  /** The client's IP address. It is "unknown" if a proxy's report is unreadable. */
   readonly address: string;
   readonly isSecure: boolean;
   /** "1.2" or "1.3". Unknown with `Deno.serve` and behind a trusted proxy. */
   readonly tlsVersion?: string | undefined;
+}
+
+export interface Sender extends Origin {
+  readonly reports?: ProxyReports | undefined;
+}
+
+/** The reports of proxies that zs3 can neither trust nor ignore. Only policies may read them. */
+export interface ProxyReports {
+  /** Lists the other origins that the request may have. Policies must allow each of them too. */
+  listOrigins(): readonly Origin[];
+  /** Whether a policy has judged those origins and the sender differently. The log explains it. */
+  isDisputed: boolean;
 }
 
 /** The two ways to read a request's body. Only one of them may be used. */
@@ -40,12 +52,13 @@ export interface RequestContent {
 export interface IncomingRequest {
   /** The `x-amz-request-id` of the response, which has 16 uppercase hex digits. */
   readonly id: string;
-  /** The client's IP address, or "" if it is unknown. */
+  /** See `Origin.address`. It is "" if the request was opened without its sender. */
   readonly clientAddress: string;
   /** Whether the client used TLS to reach this server or a trusted proxy. */
   readonly isSecure: boolean;
-  /** See `Sender.tlsVersion`. */
+  /** See `Origin.tlsVersion`. */
   readonly tlsVersion?: string | undefined;
+  readonly reports?: ProxyReports | undefined;
   readonly effort: PolicyBudget;
   readonly method: string;
   /** "http" or "https". */
@@ -67,6 +80,8 @@ export interface IncomingRequest {
   readonly content: RequestContent;
 }
 
+const NO_SENDER: Sender = { address: "", isSecure: false };
+
 /**
  * Returns whether a header is one of MinIO's extensions. A replication status other than REPLICA
  * means nothing in a request, and comes from clients that copy all the headers of an object.
@@ -83,7 +98,7 @@ export function isMinioHeader(name: string, value: string): boolean {
 export function openIncomingRequest(
   request: Pick<Request, "method" | "url" | "headers"> & RequestContent,
   id: string,
-  { address: clientAddress, isSecure, tlsVersion }: Sender = { address: "", isSecure: false },
+  { address: clientAddress, isSecure, tlsVersion, reports }: Sender = NO_SENDER,
 ): IncomingRequest {
   const { scheme, authority, rawPath, rawQuery } = splitUrl(request.url);
   const headers = new Map<string, string>();
@@ -103,6 +118,7 @@ export function openIncomingRequest(
     clientAddress,
     isSecure,
     tlsVersion,
+    reports,
     effort: { left: LIMITS.policyStepsMax },
     method: request.method,
     scheme,

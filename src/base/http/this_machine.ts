@@ -58,10 +58,7 @@ export function isThisMachine(host: string): boolean {
     isOwnAddress(host.replace(/^\[(.*)\]$/, "$1"));
 }
 
-/**
- * The headers that reveal a proxy. Proxies are not required to send them, so the manual explains
- * how to configure one.
- */
+/** The headers that reveal a proxy. Proxies are not required to send them. */
 const PROXY_HEADERS = /^(?:forwarded|via|x-real-ip|x-forwarded-.*)$/;
 
 export function isProxied(headers: { keys(): Iterable<string> }): boolean {

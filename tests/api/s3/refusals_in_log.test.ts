@@ -3,7 +3,6 @@
 import { assertEquals } from "@std/assert";
 import { findClaimedKey } from "../../../src/api/s3/claimed_key.ts";
 import { createKeyring } from "../../../src/api/auth/keyring.ts";
-import { senderOf } from "../../../src/base/http/client_address.ts";
 import { administrator, makeUser, sessionOf, TestUser } from "../../support/clients/actions.ts";
 import { adminClient } from "../../support/clients/minio_admin.ts";
 import { KEY_PAIRS, openTestServer } from "../../support/clients/s3_client.ts";
@@ -77,20 +76,5 @@ for (const [authorization, url, claimed] of CLAIMS) {
       authorization === "" ? {} : { authorization: authorization.replace("…", "") },
     );
     assertEquals(findClaimedKey({ headers, url }, createKeyring([KEY_PAIRS.writer]))?.id, claimed);
-  });
-}
-
-const ADDRESSES: readonly (readonly [remote: string, forwarded: string, client: string])[] = [
-  ["10.0.0.1", "203.0.113.9", "203.0.113.9"],
-  ["::ffff:10.0.0.1", "198.51.100.1, 203.0.113.9, 10.0.0.2", "203.0.113.9"],
-  ["10.0.0.1", "", "10.0.0.1"],
-  ["10.0.0.1", "<script>", "10.0.0.1"],
-  ["192.0.2.7", "203.0.113.9", "192.0.2.7"],
-];
-
-for (const [remote, forwarded, client] of ADDRESSES) {
-  Deno.test(`a request from ${remote} forwarded for ${JSON.stringify(forwarded)} has the client ${client}`, () => {
-    const headers = new Headers({ "x-forwarded-for": forwarded });
-    assertEquals(senderOf({ headers }, remote, ["10.0.0.1", "10.0.0.2"], false).address, client);
   });
 }

@@ -241,3 +241,15 @@ Deno.test("an invalid server URL is ignored with a warning if the console is off
     assertThrows(() => parseConfig(words, environment), UsageError, "MINIO_SERVER_URL must be");
   }
 });
+
+Deno.test("--trusted-proxy takes addresses and ranges, and nothing else", () => {
+  const parse = (text: string) => parseConfig([`--trusted-proxy=${text}`], {}).trustedProxies;
+  assertEquals(parse("172.18.0.0/16,fd00::/8,fe80::1%eth0"), [
+    "172.18.0.0/16",
+    "fd00::/8",
+    "fe80::1",
+  ]);
+  for (const text of ["172.18.0.0/33", "172.18.0.0/", "172.18/16", "nginx", "10.0.0.1:80"]) {
+    assertThrows(() => parse(text), Error, "ranges such as 172.18.0.0/16");
+  }
+});

@@ -94,6 +94,8 @@ export interface TestServerOptions extends Partial<RequestSettings> {
   readonly websiteDomains?: readonly string[];
   readonly store?: ObjectStore;
   readonly isCluster?: boolean;
+  readonly isTls?: boolean;
+  readonly trustedProxies?: readonly string[];
   readonly random?: Random;
   readonly webhooks?: readonly Webhook[];
   readonly admin?: ServerOptions["admin"];
@@ -177,6 +179,8 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
   const serve = createServer({
     testing: options.testing,
     isCluster: options.isCluster,
+    isTls: options.isTls,
+    trustedProxies: options.trustedProxies,
     services,
     domains,
     websiteDomains,

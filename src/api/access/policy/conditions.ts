@@ -5,7 +5,7 @@
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-single-vs-multi-valued-context-keys.html
  */
 
-import { BlockList, isIP } from "node:net";
+import { findNetwork, isInNetworks } from "../../../base/http/networks.ts";
 import { KMS_KEY, parseKeyName } from "../../protocol/headers/encryption_headers.ts";
 import { factOf, type Facts, UNKNOWN } from "./facts.ts";
 import { matchesPattern, readPattern, spend } from "./wildcards.ts";
@@ -88,7 +88,7 @@ const POSITIVE = {
   },
   BinaryEquals: { isValue: isText, fits: (actual, value) => actual === value },
   IpAddress: {
-    isValue: (text) => networkOf(text) !== undefined,
+    isValue: (text) => findNetwork(text) !== undefined,
     fits: (actual, value) => isInNetworks(actual, [value]),
     fitsAny: isInNetworks,
   },
@@ -199,53 +199,4 @@ function timeOf(text: string): number | undefined {
   if (/^\d+$/.test(text)) return Number(text) * 1000;
   const ms = ISO_DATE.test(text) ? Date.parse(text) : NaN;
   return Number.isNaN(ms) ? undefined : ms;
-}
-
-interface Network {
-  readonly address: string;
-  readonly bits: number;
-  readonly family: "ipv4" | "ipv6";
-}
-
-/** Parses a CIDR range such as `10.0.0.0/8`, or a single address. */
-export function networkOf(text: string): Network | undefined {
-  const [, address = "", bits] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
-  const version = address.includes("%") ? 0 : isIP(address); // Zone IDs are rejected.
-  if (version === 0) return undefined;
-  const maxBits = version === 4 ? 32 : 128;
-  const length = bits === undefined ? maxBits : Number(bits);
-  return length > maxBits
-    ? undefined
-    : { address, bits: length, family: version === 4 ? "ipv4" : "ipv6" };
-}
-
-interface Networks {
-  readonly list: BlockList;
-  /** The result of the last lookup. One request can check the same address for a thousand keys. */
-  last?: { readonly address: string; readonly isIn: boolean };
-}
-
-/**
- * A cache keyed by a condition's values array, which lives as long as the parsed policy. Building a
- * list of 1,000 networks takes 5 ms.
- */
-const networks = new WeakMap<readonly string[], Networks>();
-
-function isInNetworks(address: string, values: readonly string[]): boolean {
-  const version = address.includes("%") ? 0 : isIP(address);
-  if (version === 0) return false;
-  let known = networks.get(values);
-  if (known === undefined) networks.set(values, known = { list: listNetworks(values) });
-  if (known.last?.address !== address) {
-    known.last = { address, isIn: known.list.check(address, version === 4 ? "ipv4" : "ipv6") };
-  }
-  return known.last.isIn;
-}
-
-function listNetworks(values: readonly string[]): BlockList {
-  const list = new BlockList();
-  for (const network of values.map(networkOf)) {
-    if (network !== undefined) list.addSubnet(network.address, network.bits, network.family);
-  }
-  return list;
 }

@@ -10,8 +10,9 @@ import {
   type PrincipalIds,
 } from "../../auth/keyring.ts";
 import type { PolicyBudget } from "../../../base/http/incoming_request.ts";
-import { type Condition, evaluateCondition, isSelective, networkOf } from "./conditions.ts";
-import { type Facts, UNKNOWN } from "./facts.ts";
+import { findNetwork } from "../../../base/http/networks.ts";
+import { type Condition, evaluateCondition, isSelective } from "./conditions.ts";
+import { type Facts, UNKNOWN, withOrigin } from "./facts.ts";
 import type { Policy, Principal, Statement } from "./policy.ts";
 import { matchesPattern, matchesText } from "./wildcards.ts";
 import { escapeUserName } from "../identities/names.ts";
@@ -46,10 +47,22 @@ export type Verdict = "allow" | "deny" | "silent";
 type Match = boolean | typeof UNKNOWN;
 
 /**
- * Evaluates one policy. A statement that cannot be evaluated fails closed: it matches if it is a
- * Deny, and not if it is an Allow.
+ * Evaluates one policy, for the sender and for each origin that an untrusted proxy reports. The
+ * strictest verdict applies, so a forged report gains nothing.
  */
 export function evaluatePolicy(policy: Policy, question: PolicyRequest): Verdict {
+  const { facts } = question;
+  const own = evaluateStatements(policy, question);
+  if (!policy.readsOrigin || facts.reports === undefined) return own;
+  const reported = facts.reports.listOrigins()
+    .map((origin) => evaluateStatements(policy, { ...question, facts: withOrigin(facts, origin) }));
+  if (reported.every((verdict) => verdict === own)) return own;
+  facts.reports.isDisputed = true;
+  return own === "deny" || reported.includes("deny") ? "deny" : "silent";
+}
+
+/** A statement that cannot be evaluated fails closed: it matches in a Deny, and not in an Allow. */
+function evaluateStatements(policy: Policy, question: PolicyRequest): Verdict {
   const { isProvisional = false } = question;
   let isAllowed = false;
   for (const statement of policy.statements) {
@@ -189,7 +202,7 @@ function isNarrow(condition: Condition): boolean {
     return values.every((value) => !/[*?]|\$\{|^anonymous$/i.test(value));
   }
   return values.every((value) => {
-    const network = networkOf(value);
+    const network = findNetwork(value);
     return network !== undefined && network.bits >= NETWORK_BITS_MIN[network.family];
   });
 }

@@ -14,8 +14,11 @@ import { plainAddress } from "../../../base/http/client_address.ts";
 import {
   findQuery,
   type IncomingRequest,
+  type Origin,
   type PolicyBudget,
+  type ProxyReports,
 } from "../../../base/http/incoming_request.ts";
+import { UNKNOWN_ADDRESS } from "../../../base/http/proxy_headers.ts";
 import type { ObjectMeta, Retention, Tags } from "../../../store/object_store.ts";
 import { grantsOf, GROUPS, type Permission } from "../../protocol/headers/grants.ts";
 import { readLock } from "../../protocol/headers/lock_headers.ts";
@@ -38,6 +41,7 @@ export interface OneOf {
 export interface Facts {
   /** The remaining step budget for evaluating policies against this request. */
   readonly effort: PolicyBudget;
+  readonly reports?: ProxyReports | undefined;
   /** Looks up a condition key. `name` must be lowercase up to its first slash; see `normalised`. */
   get(name: string): Fact;
 }
@@ -104,7 +108,22 @@ const CLAIMED = new Set([
   ...["sts:externalid", "sts:rolesessionname", "sts:sourceidentity", "sts:transitivetagkeys"],
 ]);
 
+/** The keys that describe where the request comes from. `Policy.readsOrigin` must cover them. */
+const ORIGIN_READERS = new Map<string, (origin: Origin) => Fact>([
+  ["aws:securetransport", ({ isSecure }) => [String(isSecure)]],
+  [
+    "aws:sourceip",
+    ({ address }) => address === UNKNOWN_ADDRESS ? UNKNOWN : [plainAddress(address)],
+  ],
+  ["s3:tlsversion", tlsVersion],
+]);
+
 const READERS = new Map<string, Reader>([
+  ...[...ORIGIN_READERS].map(([name, read]): [string, Reader] => [
+    name,
+    ({ request: { clientAddress: address, isSecure, tlsVersion } }) =>
+      read({ address, isSecure, tlsVersion }),
+  ]),
   ["aws:currenttime", ({ nowMs }) => [new Date(nowMs).toISOString()]],
   ["aws:epochtime", ({ nowMs }) => [String(Math.floor(nowMs / 1000))]],
   // Only temporary credentials have this key, and zs3 never issues them with MFA.
@@ -116,8 +135,6 @@ const READERS = new Map<string, Reader>([
   ["aws:referer", ({ request }) => header(request, "referer")],
   ["aws:requestedregion", fromBody((written, { region }) => [written?.region ?? region])],
   ["aws:resourceaccount", () => [ACCOUNT]],
-  ["aws:securetransport", ({ request }) => [String(request.isSecure)]],
-  ["aws:sourceip", ({ request }) => [plainAddress(request.clientAddress)]],
   ["aws:tagkeys", fromBody((set) => set?.removedTagKeys ?? Object.keys(set?.requestTags ?? {}))],
   ["aws:tokenissuetime", tokenIssueTime],
   ["aws:useragent", ({ request }) => header(request, "user-agent")],
@@ -145,7 +162,6 @@ const READERS = new Map<string, Reader>([
   ["s3:resourceaccount", () => [ACCOUNT]],
   ["s3:signatureage", signatureAge],
   ["s3:signatureversion", (sources) => single(signatureOf(sources)?.version)],
-  ["s3:tlsversion", tlsVersion],
   ["s3:versionid", ({ versionId }) => versionId === UNKNOWN ? UNKNOWN : single(versionId)],
   ["s3:x-amz-acl", fromBody(cannedAcl)],
   ["s3:x-amz-copy-source", ({ request }) => copySource(request)],
@@ -184,10 +200,12 @@ export function isClaimName(name: string): boolean {
 /** The condition keys of one request. Each value is computed on demand. */
 export class RequestFacts implements Facts {
   readonly effort: PolicyBudget;
+  readonly reports: ProxyReports | undefined;
   readonly #sources: FactSources;
 
   constructor(sources: FactSources) {
     this.effort = sources.request.effort;
+    this.reports = sources.request.reports;
     this.#sources = sources;
   }
 
@@ -208,6 +226,15 @@ export class RequestFacts implements Facts {
     const tags = readTags(sources);
     return tags === UNKNOWN ? UNKNOWN : single(findIgnoringCase(tags, tagKey));
   }
+}
+
+/** Returns the facts that the request would have if it came from `origin`. */
+export function withOrigin(facts: Facts, origin: Origin): Facts {
+  const get = (name: string): Fact => {
+    const read = ORIGIN_READERS.get(name);
+    return read === undefined ? facts.get(name) : read(origin);
+  };
+  return { effort: facts.effort, get };
 }
 
 export function factOf(facts: Facts, name: string): Fact {
@@ -318,9 +345,9 @@ function claim(sources: FactSources, name: string): Fact {
  * Deno negotiates only TLS 1.2 and 1.3, and only the `node:http` listener reports which one.
  * A trusted proxy is assumed to accept no older version.
  */
-function tlsVersion({ request }: FactSources): Fact {
-  if (request.tlsVersion !== undefined) return [request.tlsVersion];
-  return request.isSecure ? { oneOf: ["1.2", "1.3"] } : undefined;
+function tlsVersion(origin: Origin): Fact {
+  if (origin.tlsVersion !== undefined) return [origin.tlsVersion];
+  return origin.isSecure ? { oneOf: ["1.2", "1.3"] } : undefined;
 }
 
 function identityOf({ caller }: FactSources): Identity | undefined {

@@ -22,6 +22,8 @@ export interface Policy {
   readonly readsBucket: boolean;
   /** Whether the policy uses the server-side encryption headers. */
   readonly readsEncryption: boolean;
+  /** Whether the policy uses the client's address or transport security. */
+  readonly readsOrigin: boolean;
 }
 
 /** A parsed statement. `isExcept` marks the NotPrincipal, NotAction and NotResource forms. */
@@ -105,6 +107,7 @@ export function parsePolicy(text: string, scope: PolicyScope): Policy {
     readsTags: /existingobjecttag/i.test(serialized),
     readsBucket: /:(?:resourcetag|buckettag|requestedregion)/i.test(serialized),
     readsEncryption: /:x-amz-server-side-encryption/i.test(serialized),
+    readsOrigin: /:(?:sourceip|securetransport|tlsversion)/i.test(serialized),
   };
 }
 

@@ -46,6 +46,7 @@ function merge(texts: readonly string[]): Policy | undefined {
     readsTags: parsed.some(({ readsTags }) => readsTags),
     readsBucket: parsed.some(({ readsBucket }) => readsBucket),
     readsEncryption: parsed.some(({ readsEncryption }) => readsEncryption),
+    readsOrigin: parsed.some(({ readsOrigin }) => readsOrigin),
   };
 }
 

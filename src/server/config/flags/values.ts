@@ -5,7 +5,8 @@ import { DAY_MS } from "../../../base/quantities.ts";
 import { messageOf, unlessThrown } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgres/index/address.ts";
-import { isIP, isIPv6 } from "node:net";
+import { isIPv6 } from "node:net";
+import { findNetwork } from "../../../base/http/networks.ts";
 import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
 import { isRemoteRegion } from "../../../copies/remote/target_url.ts";
@@ -380,11 +381,11 @@ export function parsePeer(text: string): string {
   throw new ValueError("must be one host:port or [IPv6]:port, with a port from 1 to 65535");
 }
 
-/** Parses a comma-separated list of IP addresses. */
+/** Parses a comma-separated list of IP addresses and ranges, and drops the zones of addresses. */
 export const parseAddresses = list((text): readonly string[] => {
-  const addresses = splitList(text).map((entry) => entry.trim());
-  if (addresses.every((address) => isIP(address) !== 0)) return addresses;
-  throw new ValueError("must be IP addresses, separated by commas");
+  const networks = splitList(text).map((entry) => entry.trim().replace(/(?<=:.*)%[\w.-]+$/, ""));
+  if (networks.every((network) => findNetwork(network) !== undefined)) return networks;
+  throw new ValueError("must be IP addresses or ranges such as 172.18.0.0/16, separated by commas");
 });
 
 /** Parses a comma-separated list of node addresses. */
