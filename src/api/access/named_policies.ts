@@ -14,6 +14,7 @@ import {
   policyArn,
   type PolicyText,
 } from "./identities/identities.ts";
+import { requireEffective } from "./policy/check_document.ts";
 import { translatePolicy } from "./translate_policy.ts";
 
 const Resource = ["arn:aws:s3:::*"];
@@ -38,6 +39,13 @@ export const CANNED_POLICIES: ReadonlyMap<string, string> = new Map([
 /** Translates a MinIO policy, and retains its text. Throws XMinioMalformedIAMPolicy. */
 export function fromMinio(source: string): PolicyText {
   return { document: translatePolicy(source), source };
+}
+
+/** Translates a policy that a client of MinIO's admin API has sent. See `requireEffective`. */
+export function fromMinioClient(source: string): PolicyText {
+  const text = fromMinio(source);
+  requireEffective(source, "XMinioMalformedIAMPolicy");
+  return text;
 }
 
 /** Creates the policy, or replaces all its versions. Changes nothing if it is already in effect. */

@@ -7,7 +7,6 @@ import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
-import { checkDocument } from "../access/policy/check_document.ts";
 import { type Input, invalid } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
 import {
@@ -262,10 +261,9 @@ function claimsNamedIn(documents: readonly string[], provider: string, claims: C
 /** Returns the session policies, or undefined if there are none and the session is unrestricted. */
 function sessionPolicies(input: Input, identities: Identities): readonly string[] | undefined {
   const texts: string[] = [];
-  const own = input.get("Policy") ?? "";
-  if (own !== "") {
+  if (input.get("Policy")) {
     // As in MinIO, white space does not count.
-    const text = JSON.stringify(JSON.parse(checkDocument(own, "identity")));
+    const text = JSON.stringify(JSON.parse(input.requireDocument("Policy", "identity")));
     if (text.length > POLICY_CHARS_MAX) throw invalid("Policy must have at most 2048 characters.");
     texts.push(text);
   }

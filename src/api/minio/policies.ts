@@ -26,7 +26,7 @@ import {
   findAttachableArn,
   findDefaultVersion,
   findNamedPolicy,
-  fromMinio,
+  fromMinioClient,
   policyNames,
   putPolicy,
 } from "../access/named_policies.ts";
@@ -36,7 +36,7 @@ export async function add(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "name");
   checkName(name);
   if (name.includes(",")) throw invalidAdminArgument("A policy's name must not contain a comma.");
-  const text = fromMinio(JSON.stringify(parseFields(call.body)));
+  const text = fromMinioClient(JSON.stringify(parseFields(call.body)));
   await changeIdentities(call, (draft) => putPolicy(draft, name, text));
 }
 

@@ -31,7 +31,7 @@ import {
   requireUser,
 } from "./identity_calls.ts";
 import { badJson, type Fields, findString, parseFields } from "../protocol/json_body.ts";
-import { findDefaultVersion, fromMinio } from "../access/named_policies.ts";
+import { findDefaultVersion, fromMinioClient } from "../access/named_policies.ts";
 import { presentPolicy } from "./policies.ts";
 import { noContent, Reply } from "../protocol/reply.ts";
 
@@ -173,7 +173,7 @@ function applyFields({ dataKey, nowMs }: Draft, account: ServiceAccount, fields:
   if (!isJsonObject(policy)) throw badJson("The field policy must be a JSON object.");
   // A policy with neither a version nor statements stands for the parent's permissions.
   const isEmpty = Object.values(policy).flat().every((value) => !value);
-  account.policy = isEmpty ? undefined : fromMinio(JSON.stringify(policy));
+  account.policy = isEmpty ? undefined : fromMinioClient(JSON.stringify(policy));
 }
 
 /** Keeps one user, who needs no permission to create service accounts, from filling the store. */

@@ -21,7 +21,7 @@ import {
   pathOfFolder,
 } from "../../api/access/member_users.ts";
 import {
-  describeUnknownActions,
+  describeTypos,
   findMisspelledRestriction,
 } from "../../api/access/actions/unknown_actions.ts";
 import { canonicalQueryText } from "../../api/auth/uri_encoding.ts";
@@ -73,7 +73,7 @@ export async function runUserCommand(
   const commands: Readonly<Record<string, Command>> = COMMANDS[noun];
   const ask: Ask = async (name, parameters = {}) => {
     const text = await callIamAction(config, name, parameters);
-    for (const warning of describeUnknownActions(parameters["PolicyDocument"] ?? "")) {
+    for (const warning of describeTypos(parameters["PolicyDocument"] ?? "")) {
       log.notice(oneLine(warning));
     }
     return parseXml(new TextEncoder().encode(text), `${name}Response`);

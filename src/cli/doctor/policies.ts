@@ -1,6 +1,6 @@
-/** Finds misspelled actions in the stored policies of a single server. */
+/** Finds misspelled actions and malformed resources in the stored policies of a single server. */
 
-import { describeUnknownActions } from "../../api/access/actions/unknown_actions.ts";
+import { describeTypos } from "../../api/access/actions/unknown_actions.ts";
 import type { Holder, Identities } from "../../api/access/identities/identities.ts";
 import { findDefaultVersion } from "../../api/access/named_policies.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
@@ -32,7 +32,7 @@ export function examinePolicies(dataDir: string): Finding[] {
 }
 
 function judge([title, document]: TitledPolicy): Finding[] {
-  return describeUnknownActions(document ?? "").map((text) => note(`in ${title}, ${text}`));
+  return describeTypos(document ?? "").map((text) => note(`in ${title}, ${text}`));
 }
 
 function listBucketPolicies(dataDir: string): TitledPolicy[] {

@@ -30,8 +30,8 @@ Deno.test("refusals by policies", async ({ step }) => {
   await using temp = await TempDir.make();
   await using program = await Program.start({ flags: ["--buckets=media"] });
   const zs3 = (...words) => runProgram([...words, `--port=${new URL(program.url).port}`]);
-  const put = (name, Effect, Action) => {
-    const Statement = [{ Effect, Action, Resource: "arn:aws:s3:::media/*" }];
+  const put = (name, Effect, Action, Resource = "arn:aws:s3:::media/*") => {
+    const Statement = [{ Effect, Action, Resource }];
     const file = `${temp.path}/${name}.json`;
     Deno.writeTextFileSync(file, JSON.stringify({ Version: "2012-10-17", Statement }));
     return zs3("policy", "put", name, file);
@@ -42,22 +42,34 @@ Deno.test("refusals by policies", async ({ step }) => {
   const object = { Bucket: "media", Key: "a" };
   const untilLogged = (text) => until(() => program.stderr.includes(text), () => program.stderr);
 
-  await step("a Deny with a misspelled action does not replace one that works", async () => {
-    assertEquals((await put("guard", "Deny", "s3:DeleteObject")).code, 0);
-    await zs3("policy", "attach", "guard", "mastodon");
-    const { code, stderr } = await put("guard", "Deny", "s3:DeleteObjects");
-    assertEquals(code, 1);
-    assertMatch(stderr, /guard\.json: The policy was not saved.*mean "s3:DeleteObject"\?/);
-    assertEquals((await send("DeleteObject", object)).name, "AccessDenied");
-    await zs3("policy", "detach", "guard", "mastodon");
-  });
+  await step(
+    "a Deny with a misspelled action or resource does not replace one that works",
+    async () => {
+      assertEquals((await put("guard", "Deny", "s3:DeleteObject")).code, 0);
+      await zs3("policy", "attach", "guard", "mastodon");
+      const { code, stderr } = await put("guard", "Deny", "s3:DeleteObjects");
+      assertEquals(code, 1);
+      assertMatch(stderr, /guard\.json: The policy was not saved.*mean "s3:DeleteObject"\?/);
+      const malformed = await put("guard", "Deny", "s3:DeleteObject", "arn:aws:s3::media/*");
+      assertEquals(malformed.code, 1);
+      assertMatch(malformed.stderr, /guard\.json: The policy was not saved.*"arn:aws:s3:::media/);
+      assertEquals((await send("DeleteObject", object)).name, "AccessDenied");
+      await zs3("policy", "detach", "guard", "mastodon");
+    },
+  );
 
-  await step("the command and doctor name an Allow's action that does not exist", async () => {
-    const { code, stdout, stderr } = await put("keep", "Allow", "s3:DeleteObjects");
+  await step("the command and doctor name the typos in an Allow", async () => {
+    const { code, stdout, stderr } = await put(
+      "keep",
+      "Allow",
+      "s3:DeleteObjects",
+      "arn:aws:s3:::Media/*",
+    );
     assertEquals([code, stdout.startsWith("created policy keep")], [0, true]);
     assertMatch(stderr, /"s3:DeleteObjects" is not an S3 action.*mean "s3:DeleteObject"\?/);
     const doctor = await runProgram(["doctor", `--data-dir=${program.dataDir}`]);
     assertMatch(doctor.stdout, /note +policies +in the policy keep, "s3:DeleteObjects" is not/);
+    for (const text of [stderr, doctor.stdout]) assertMatch(text, /Media\/\*" has a capital/);
   });
 
   await step("the log names only the missing action, and how to grant it", async () => {

@@ -1,11 +1,13 @@
 /**
- * Finds misspelled actions in a policy. IAM accepts them, as AWS does, so a Deny with a typo
- * denies nothing. `zs3 policy put`, `zs3 doctor` and the console's browser code share this check.
+ * Finds misspelled actions and malformed resources in a policy, with which a Deny denies nothing.
+ * `zs3 policy put`, `zs3 doctor` and the console's browser code share this check. The server's APIs
+ * refuse only the resources, because AWS accepts a misspelled action.
  */
 
 import { closestString } from "@std/text";
 import { allActions, KNOWN_ACTIONS, MINIO_ACTIONS, OPERATION_ACTIONS } from "./action_names.ts";
 import { findIntendedAction } from "./intended_action.ts";
+import { findResourceFault } from "./malformed_resource.ts";
 
 /** The action to suggest for each spelling. An operation's name is often mistaken for an action. */
 const SUGGESTIONS = new Map<string, string>([
@@ -28,16 +30,32 @@ export function describeUnknownActions(document: string): string[] {
   return describeUnknown(statements.flatMap((it) => valuesOf(it, /^(?:Not)?Action$/i)));
 }
 
-/**
- * Returns the reason to refuse a policy in which a misspelled action would restrict nothing. Such
- * an action is in the `Action` of a Deny, or in the `NotAction` of an Allow.
- */
+/** Returns the result of `describeUnknownActions`, and a sentence for each malformed resource. */
+export function describeTypos(document: string): string[] {
+  const resources = listStatements(document).flatMap((it) => valuesOf(it, /^(?:Not)?Resource$/i));
+  return [...describeUnknownActions(document), ...describeEach(resources, findResourceFault)];
+}
+
+/** Returns the reason to refuse a policy in which a typo would void a restriction. */
 export function findMisspelledRestriction(document: string): string | undefined {
-  const restricted = listStatements(document).flatMap((statement) => {
+  return findRefusal(describeUnknown(listRestricted(document, "Action"))) ??
+    findMalformedRestriction(document);
+}
+
+/** Returns the reason to refuse a policy in which a malformed resource would void a restriction. */
+export function findMalformedRestriction(document: string): string | undefined {
+  return findRefusal(describeEach(listRestricted(document, "Resource"), findResourceFault));
+}
+
+/** Lists the values of the field in each Deny, and of its `Not` form in each Allow. */
+function listRestricted(document: string, field: "Action" | "Resource"): unknown[] {
+  return listStatements(document).flatMap((statement) => {
     const isDeny = valuesOf(statement, /^Effect$/i).some((it) => /^Deny$/i.test(String(it)));
-    return valuesOf(statement, isDeny ? /^Action$/i : /^NotAction$/i);
+    return valuesOf(statement, new RegExp(`^${isDeny ? "" : "Not"}${field}$`, "i"));
   });
-  const faults = describeUnknown(restricted);
+}
+
+function findRefusal(faults: readonly string[]): string | undefined {
   if (faults.length === 0) return undefined;
   return `The policy was not saved, because a restriction would have no effect: ${
     faults.join(" ")
@@ -45,8 +63,14 @@ export function findMisspelledRestriction(document: string): string | undefined 
 }
 
 function describeUnknown(actions: readonly unknown[]): string[] {
-  return new Set(actions.filter((it) => typeof it === "string")).values()
-    .map((action) => /^s3:/i.test(action) ? findS3Fault(action) : findOtherFault(action))
+  return describeEach(actions, (it) => /^s3:/i.test(it) ? findS3Fault(it) : findOtherFault(it));
+}
+
+function describeEach(
+  values: readonly unknown[],
+  findFault: (value: string) => string | undefined,
+): string[] {
+  return new Set(values.filter((it) => typeof it === "string")).values().map(findFault)
     .filter((fault) => fault !== undefined).take(REPORTED_MAX).toArray();
 }
 

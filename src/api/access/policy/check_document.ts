@@ -2,6 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { findMalformedRestriction } from "../actions/unknown_actions.ts";
 import { type Condition, isSelective } from "./conditions.ts";
 import { matchesAction } from "./evaluate.ts";
 import { isClaimName } from "./facts.ts";
@@ -28,6 +29,19 @@ export function checkDocument(given: string, kind: "identity" | "trust"): string
       cause,
     });
   }
+}
+
+/**
+ * Returns a policy that a client has just sent, or throws `code` if a malformed resource would void
+ * one of its restrictions. Stored, declared and imported policies must keep working, and skip this.
+ */
+export function requireEffective(
+  document: string,
+  code: "MalformedPolicyDocument" | "XMinioMalformedIAMPolicy" = "MalformedPolicyDocument",
+): string {
+  const message = findMalformedRestriction(document);
+  if (message !== undefined) throw new S3Error(code, { message });
+  return document;
 }
 
 function trustsAllOfProvider({ isAllow, principals, actions, conditions }: Statement): boolean {

@@ -5,7 +5,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
 import { findIgnoringCase } from "../../access/policy/facts.ts";
 import { isName, NAME_RULE } from "../../access/identities/names.ts";
-import { checkDocument } from "../../access/policy/check_document.ts";
+import { checkDocument, requireEffective } from "../../access/policy/check_document.ts";
 
 /** The parameters that no operation needs to read, because ignoring them cannot widen access. */
 const HARMLESS: readonly (readonly [actions: RegExp, parameters: RegExp])[] = [
@@ -65,7 +65,7 @@ export class Input {
 
   /** Returns a policy document. Throws MalformedPolicyDocument if it is invalid. */
   requireDocument(parameter: string, kind: "identity" | "trust"): string {
-    return checkDocument(this.requireString(parameter), kind);
+    return requireEffective(checkDocument(this.requireString(parameter), kind));
   }
 
   path(parameter = "Path"): string {

@@ -12,7 +12,7 @@ import { useConfirmation } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
-import { findActionFault, FOLDER_TEMPLATE, PolicyEditor, TEMPLATES } from "./policy_editor.tsx";
+import { findTypos, FOLDER_TEMPLATE, PolicyEditor, TEMPLATES } from "./policy_editor.tsx";
 
 export interface CreateProps {
   readonly onCreated: (name: string) => void;
@@ -44,7 +44,7 @@ export function CreatePolicy({ onCreated }: CreateProps) {
         hint={"Choosing a template replaces the document. " +
           `Replace ${PLACEHOLDERS.bucket} and ${PLACEHOLDERS.folder} in it.`}
       />
-      <Field label="Document" {...documentField} rows={12} fault={findActionFault(document)} />
+      <Field label="Document" {...documentField} rows={12} fault={findTypos(document)} />
     </Dialog>
   );
 }

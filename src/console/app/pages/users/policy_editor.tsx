@@ -1,9 +1,12 @@
 /** The editor and the templates for the policies of users and groups. */
 
 import { useState } from "preact/hooks";
-import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
+import {
+  describeTypos,
+  describeUnknownActions,
+} from "../../../../api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../../api/access/member_users.ts";
-import { PLACEHOLDERS } from "../../forms/placeholders.ts";
+import { findPlaceholderFault, PLACEHOLDERS } from "../../forms/placeholders.ts";
 import { formatPolicy, POLICY_FORM, templateOf } from "../../forms/policy_forms.ts";
 import { ConfirmButton } from "../../parts/dialog.tsx";
 import { Current, describePolicy } from "../../parts/editor_dialog.tsx";
@@ -58,7 +61,7 @@ export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorP
   if (document === undefined) return error ? <Fault error={error} /> : <section aria-busy />;
   return (
     <Form submission={submission}>
-      <Field label={label} value={text} onChange={edit} rows={12} fault={findActionFault(text)} />
+      <Field label={label} value={text} onChange={edit} rows={12} fault={findTypos(text)} />
       {outdated !== undefined && <Current>{describePolicy(document)}</Current>}
       <div class="buttons">
         <button type="submit" class="button plain" aria-busy={isBusy} disabled={isBusy}>
@@ -81,7 +84,9 @@ export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorP
   );
 }
 
-/** Names the misspelled actions. They prevent saving only where they would restrict access. */
-export function findActionFault(document: string): string | undefined {
-  return describeUnknownActions(document).join("\n") || undefined;
+/** Names the typos, which prevent saving only where they would void a restriction. */
+export function findTypos(document: string): string | undefined {
+  // The capitals of a template's placeholder are no typo.
+  const describe = findPlaceholderFault(document) ? describeUnknownActions : describeTypos;
+  return describe(document).join("\n") || undefined;
 }
