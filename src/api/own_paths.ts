@@ -1,6 +1,6 @@
 /** The table of zs3's own endpoints under `/_zs3/`, with the permission that each one requires. */
 
-import { S3Error } from "../base/errors.ts";
+import { accessDenied, S3Error } from "../base/errors.ts";
 import type { Handler } from "../base/http/http_port.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
 import { isFromThisMachine } from "../base/http/this_machine.ts";
@@ -21,6 +21,7 @@ import * as restore from "./admin/restore_endpoint.ts";
 import { answerFolders } from "./console/folders.ts";
 import { answerPermissions } from "./console/permissions.ts";
 import type { Authentication } from "./auth/authenticate.ts";
+import { DEFAULT_KEY_PAIR } from "./auth/keyring.ts";
 import type { Reply } from "./protocol/reply.ts";
 import type { ServerState } from "./server_state.ts";
 
@@ -56,6 +57,9 @@ interface Traits {
 /** Throws unless the caller may use an endpoint. The endpoint's handler receives the result. */
 type Permission<Proof = unknown> = (request: OwnRequest) => Proof | Promise<Proof>;
 
+const SIGN = "Sign the request, as zs3's commands do with ZS3_ACCESS_KEY and ZS3_SECRET_KEY.";
+const SEND_TOKEN = "Set ZS3_METRICS_TOKEN on the server, and send its value as a bearer token.";
+
 const ANYONE: Permission = () => {};
 /** Any valid credentials, including those of IAM users. */
 const SIGNED = (request: OwnRequest) => requirePermission(request, []);
@@ -67,7 +71,8 @@ const COMMAND = requireCommand;
 const USER_COMMAND = requireUserCommand;
 const TESTER = requireTester;
 const SCRAPER: Permission = (request) =>
-  operator.mayScrape(present(request.state.admin).operator, request.raw) || localOr(ADMIN)(request);
+  operator.mayScrape(present(request.state.admin).operator, request.raw) ||
+  localOr(ADMIN, SEND_TOKEN)(request);
 
 const NODE = { onlyWith: "cluster", hasJsonErrors: true } as const;
 const STORE = { needsStore: true, yieldsToBucket: true } as const;
@@ -166,9 +171,30 @@ function row<Proof>(
   };
 }
 
-/** Admits requests from this machine without credentials. */
-function localOr(permit: Permission): Permission {
-  return (request) => isFromThisMachine(request.raw, request.info.remoteAddr) || permit(request);
+/**
+ * Admits unsigned requests from this machine, but only while the server has the default
+ * credentials. A proxy on this machine can make any request look local.
+ */
+function localOr(permit: Permission, advice: string = SIGN): Permission {
+  return async (request) => {
+    const { raw, info, rawPath } = request;
+    if (hasDefaultKeys(request) && isFromThisMachine(raw, info.remoteAddr)) return;
+    try {
+      await permit(request);
+    } catch (error) {
+      const isUnsigned = request.progress.caller?.kind === "anonymous" ||
+        /^Bearer /i.test(raw.headers.get("authorization") ?? "");
+      if (!(error instanceof S3Error && isUnsigned)) throw error;
+      const scope = hasDefaultKeys(request) ? "" : ", even on the server's own machine";
+      throw accessDenied(`${rawPath} needs valid credentials${scope}. ${advice}`);
+    }
+  };
+}
+
+/** `usesDefaultKeys` describes the start, and a reload may have replaced the credentials since. */
+function hasDefaultKeys({ services, auth: { keyring } }: OwnRequest): boolean {
+  const { accessKeyId, secretKey } = DEFAULT_KEY_PAIR;
+  return services.usesDefaultKeys && keyring.find(accessKeyId)?.secretKey === secretKey;
 }
 
 type Answer = (request: OwnRequest) => unknown;

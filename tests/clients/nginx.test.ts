@@ -50,8 +50,4 @@ Deno.test("zs3 behind nginx", { ignore: !nginx }, async (t) => {
       "did not arrive: x-amz-meta-app.version, x-amz-meta-user_id.",
     );
   });
-
-  await t.step("the status does not look local", async () => {
-    assertEquals((await fetch(`${url}/_zs3/status`, { method: "HEAD" })).status, 403);
-  });
 });

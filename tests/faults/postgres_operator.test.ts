@@ -27,7 +27,7 @@ import { readMetric } from "../support/programs/metric.ts";
 import { hasPostgres, sql } from "../support/cluster/postgres.ts";
 import { type Program, runProgram } from "../support/programs/program.ts";
 import { until } from "../support/until.ts";
-import { clientOf } from "../support/copies/whole_server.ts";
+import { ADMIN, clientOf } from "../support/copies/whole_server.ts";
 import { letCopiesRun } from "../support/copies/held_copies.ts";
 
 const ignore = !hasPostgres();
@@ -272,7 +272,8 @@ Deno.test("a rolling restart scans no block, unless a node has lost some", { ign
     async () => (await findLossSearch())[0].xmin !== lossSearch[0].xmin,
     "another search",
   );
-  assert(await readMetric(nodes[0], 'zs3_cluster_events_total{event="blocks_visited"}') > 0);
+  const visited = 'zs3_cluster_events_total{event="blocks_visited"}';
+  assert(await readMetric(nodes[0], visited, ADMIN) > 0);
 });
 
 Deno.test(

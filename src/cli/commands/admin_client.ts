@@ -113,7 +113,10 @@ async function ask(
   const base = config.endpoint ?? baseUrl(config, config.port);
   const { status, text } = response;
   if (status === 200) return response;
-  const message = oneLine(readErrorMessage(text) || `status ${status}`);
+  const message = config.usesDefaultKeys && config.endpoint === undefined &&
+      text.includes("<Code>InvalidAccessKeyId<")
+    ? "it has its own credentials, and this command has none (for the systemd service, use sudo)."
+    : oneLine(readErrorMessage(text) || `status ${status}`);
   // Any credentials may share, and a link must not get more permissions than it needs.
   const advice = status === 403 && config.endpoint === undefined && config.command !== "share"
     ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"

@@ -1,7 +1,7 @@
 /** Tests a node's admin and peer endpoints, which are all that it serves before it has joined. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { createKeyring } from "../../../src/api/auth/keyring.ts";
+import { createKeyring, DEFAULT_KEY_PAIR } from "../../../src/api/auth/keyring.ts";
 import type { ClusterView } from "../../../src/api/admin/node_endpoints.ts";
 import type { OperatorView } from "../../../src/api/admin/operator_endpoints.ts";
 import { notReady } from "../../../src/cluster/members/unavailable.ts";
@@ -69,10 +69,11 @@ class FakeView implements ClusterView {
 }
 
 /** Opens a test node. All requests appear to come from `hostname`. */
-async function openNode(hostname = "127.0.0.1") {
+async function openNode(hostname = "127.0.0.1", usesDefaultKeys = true) {
   const view = new FakeView();
-  const keyring = createKeyring(Object.values(KEY_PAIRS));
+  const keyring = createKeyring([...Object.values(KEY_PAIRS), DEFAULT_KEY_PAIR]);
   const server = await openTestServer({
+    usesDefaultKeys,
     admin: { keyring, cluster: view, operator: {} as OperatorView },
     remoteAddr: { transport: "tcp", hostname, port: 4242 },
     websiteDomains: ["web.test"],
@@ -103,7 +104,7 @@ const PAGES: readonly (readonly [target: string, json: unknown])[] = [
 ];
 
 for (const [target, json] of PAGES) {
-  Deno.test(`${target} is available to local clients before and after the node joins`, async () => {
+  Deno.test(`${target} is open to local clients with the default credentials, before and after the node joins`, async () => {
     const { view, send } = await openNode();
     for (const isReady of [true, false]) {
       view.hasJoined = isReady;
@@ -174,21 +175,27 @@ for (const [method, target, status, error, allow] of REFUSED) {
   });
 }
 
-const STRANGERS: Record<string, { hostname?: string; message: Message }> = {
+const STRANGERS: Record<string, { hostname?: string; hasOwnKeys?: true; message: Message }> = {
+  "a local client of a node with its own credentials": { hasOwnKeys: true, message: {} },
   "another machine": { hostname: "203.0.113.1", message: {} },
   "a client of a proxy on this machine": {
     message: { headers: { "x-forwarded-for": "203.0.113.1" } },
   },
-  "a web page that uses DNS rebinding": { message: { host: "evil.example:9000" } },
+  "a web page that uses DNS rebinding": {
+    hasOwnKeys: true,
+    message: { host: "evil.example:9000" },
+  },
 };
 
-for (const [who, { hostname, message }] of Object.entries(STRANGERS)) {
+for (const [who, { hostname, hasOwnKeys, message }] of Object.entries(STRANGERS)) {
   Deno.test(`${who} needs administrator credentials for a node's admin endpoints`, async () => {
-    const { view, send, records } = await openNode(hostname);
+    const { view, send, records } = await openNode(hostname, !hasOwnKeys);
     for (const [target] of PAGES) {
       for (const key of ["writer", "reader", "alice", "anonymous"] as const) {
         const refused = await send("GET", target, key, message);
-        assertEquals([refused.status, await refused.json()], [403, { error: "Access Denied." }]);
+        assertEquals(refused.status, 403);
+        const expected = key === "anonymous" ? /needs valid credentials/ : /^Access Denied\.$/;
+        assertMatch((await refused.json()).error, expected);
         assertEquals((await send("HEAD", target, key, message)).status, 403);
       }
       assertEquals(view.asked, []);

@@ -19,6 +19,7 @@ import {
   type TestCertificate,
   writeCertificate,
 } from "../../support/services/certificate.ts";
+import { clientOf } from "../../support/copies/whole_server.ts";
 import { Program } from "../../support/programs/program.ts";
 import { untilReceiving } from "../../support/programs/receiving.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -100,13 +101,31 @@ Deno.test({
     assertEquals(await sizeOf(reader, "slow"), 2 * HALF.length);
     assertEquals(/another secret|readers secret|stranger secret/.test(program.stderr), false);
 
-    const readProblems = async (): Promise<string> =>
-      (await (await fetch(`${program.url}/_zs3/status`)).json()).problems.join("\n");
+    const admin = clientOf(program.url, { ...ROOT, secretAccessKey: "another secret" });
+    const readProblems = async (): Promise<string> => (await admin.status()).problems.join("\n");
     assertMatch(await readProblems(), /the last reload failed, so the previous credentials/);
     await write({ "access-key": "root", "secret-key": "another secret" });
     program.signal("SIGHUP");
     await until(async () => !(await readProblems()).includes("reload"), "the problem to end");
     assertEquals((await program.stop()).code, 0);
+  },
+});
+
+Deno.test({
+  name: "the status needs credentials as soon as SIGHUP replaces the default ones",
+  ignore: Deno.build.os === "windows",
+  fn: async () => {
+    await using temp = await TempDir.make();
+    const file = `${temp.path}/zs3.json`;
+    await Deno.writeTextFile(file, "{}");
+    await using program = await Program.start({ flags: [`--config=${file}`, "--log-level=info"] });
+    const ask = async () => (await fetch(`${program.url}/_zs3/status`, { method: "HEAD" })).status;
+    assertEquals(await ask(), 200);
+    const keys = { "access-key": ROOT.accessKeyId, "secret-key": ROOT.secretAccessKey };
+    await Deno.writeTextFile(file, JSON.stringify(keys));
+    program.signal("SIGHUP");
+    await said(program, /SIGHUP: restart the server/);
+    assertEquals(await ask(), 403);
   },
 });
 

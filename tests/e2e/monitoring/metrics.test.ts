@@ -116,7 +116,7 @@ Deno.test("a standalone server exposes valid metrics", async () => {
   assertEquals(stderr.includes(" Metrics - 200 "), false);
 });
 
-Deno.test("metrics are restricted to localhost and administrators unless they are public", async () => {
+Deno.test("metrics are restricted to administrators unless they are public", async () => {
   await using program = await Program.start({
     flags: ["--acl=reader:rita:readersecret", "--access-key=root", "--secret-key=rootsecret"],
   });

@@ -149,17 +149,19 @@ const SERVER_FLAGS = {
 
 const ACCESS_FLAGS = {
   "metrics": {
-    help: "Who may read /_zs3/metrics: private (this machine and administrators) or public.",
+    help:
+      "Who may read /_zs3/metrics: private (administrators and holders of the token) or public.",
     placeholder: "MODE",
     parse: values.oneOf("private", "public"),
     fallback: "private",
   },
   "metrics-token": {
-    help: "Bearer token that also grants access to /_zs3/metrics, for a remote Prometheus.",
+    help: "Bearer token that also grants access to /_zs3/metrics, for Prometheus.",
     ...SECRET,
   },
   "trusted-proxy": {
-    help: "IP addresses of reverse proxies that are trusted to report the client's address.",
+    help:
+      "IP addresses or ranges (172.18.0.0/16) of reverse proxies that are trusted to report the client's address.",
     placeholder: "ADDRESS,…",
     parse: values.parseAddresses,
   },
