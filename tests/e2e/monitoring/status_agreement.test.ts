@@ -3,6 +3,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { startZs3 } from "../../support/copies/remote_targets.ts";
+import { clientOf } from "../../support/copies/whole_server.ts";
 import { AWKWARD } from "../../support/advice.ts";
 import { expectFaults } from "../../support/internal_errors.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
@@ -81,7 +82,8 @@ Deno.test("injected faults raise no problem", async () => {
   await using server = await startZs3({ buckets: ["one"] });
   await server.inject({ fault: "InternalError" });
   for (let n = 0; n < 10; n++) assertEquals((await send(server, "GET", "/one/a")).status, 500);
-  const status = await (await fetch(`${server.url}/_zs3/status`)).json();
+  const keys = { accessKeyId: server.accessKey, secretAccessKey: server.secretKey };
+  const status = await clientOf(server.url, keys).status();
   assertEquals(status.problemDetails.filter(({ kind }) => kind === "requests-failing"), []);
 });
 
