@@ -36,6 +36,7 @@ export const LIMITS = {
   xmlBytesMax: 2 * MiB,
   xmlDepthMax: 16,
   xmlMarkupMax: 200_000, // a list of 10,000 parts with checksums needs 100,000
+  jsonValuesMax: 400_000, // the manifest of the largest ZIP download has 195,000
   userMetadataBytesMax: 2 * KiB,
   objectTagsMax: 10,
   bucketTagsMax: 50,
@@ -128,6 +129,7 @@ export const LIMITS = {
 
   // The SQS calls that `zs3 localstack` passes on.
   sqsRequestBytesMax: 8 * MiB, // 1 MiB of messages, which JSON's escapes can make six times as long
+  sqsParametersMax: 10_000, // ten messages with ten attributes each need about 400
   sqsResponseBytesMax: 64 * MiB, // ten such messages
   sqsCallMsMax: 30_000, // a long poll takes up to 20 seconds
   sqsStartMsMax: 30_000, // how long after the server's start a call waits for the service to start

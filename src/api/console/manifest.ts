@@ -2,6 +2,7 @@
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { invalidRequest, S3Error } from "../../base/errors.ts";
+import { hasMoreJsonValues } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
 
@@ -29,7 +30,7 @@ export async function parseManifest(form: string): Promise<Manifest> {
   ) throw invalid("must have the fields name, bucket, prefix, query and objects");
   if (!isOperatorBucketName(bucket)) throw invalid("must name a valid bucket");
   if (objects.length === 0 || objects.length > LIMITS.zipEntriesMax) {
-    throw invalid(`must list 1 to ${LIMITS.zipEntriesMax} objects`);
+    throw wrongCount();
   }
   checkKey(name);
   for (const [key] of objects) {
@@ -50,6 +51,7 @@ function chooseTimeZone(name: unknown): string {
 }
 
 function parseField(form: string): Readonly<Record<string, unknown>> {
+  if (hasMoreJsonValues(form, LIMITS.jsonValuesMax)) throw wrongCount();
   try {
     return { ...JSON.parse(form.replace(/^manifest=/, "")) };
   } catch {
@@ -59,6 +61,10 @@ function parseField(form: string): Readonly<Record<string, unknown>> {
 
 function isPair(value: unknown): value is readonly [string, string] {
   return Array.isArray(value) && typeof value[0] === "string" && typeof value[1] === "string";
+}
+
+function wrongCount(): S3Error {
+  return invalid(`must list 1 to ${LIMITS.zipEntriesMax} objects`);
 }
 
 function invalid(fault: string): S3Error {

@@ -1,15 +1,20 @@
 /** Parses the JSON bodies of admin calls. Errors never quote the body, which may hold secrets. */
 
 import { S3Error, unlessThrown } from "../../base/errors.ts";
-import { isJsonObject } from "../../base/json.ts";
+import { hasMoreJsonValues, isJsonObject } from "../../base/json.ts";
+import { LIMITS } from "../../base/limits.ts";
 import { decodeText } from "../../base/text.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** Parses a JSON object. Throws XMinioAdminConfigBadJSON. */
 export function parseFields(body: Uint8Array): Fields {
+  const text = unlessThrown(Error, () => decodeText(body)) ?? "";
+  if (hasMoreJsonValues(text, LIMITS.jsonValuesMax)) {
+    throw badJson(`The body must have at most ${LIMITS.jsonValuesMax} values.`);
+  }
   // The parser's message contains part of the input.
-  const value = unlessThrown(Error, () => JSON.parse(decodeText(body)));
+  const value = unlessThrown(Error, () => JSON.parse(text));
   if (isJsonObject(value)) return value;
   throw badJson("The body must be a JSON object.");
 }

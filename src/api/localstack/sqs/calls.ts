@@ -5,7 +5,8 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { findJsonObject } from "../../../base/json.ts";
+import { findJsonObject, hasMoreJsonValues } from "../../../base/json.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import { findUrlRegion, isQueuePath, moveQueueUrl, toClientUrl } from "./queue_urls.ts";
 
 /** A call in the JSON protocol or the query protocol, as it is sent to the service. */
@@ -31,7 +32,10 @@ const SQS_ACTION = /^(?:[A-Za-z]*(?:Queue|Message)[A-Za-z]*|(?:Add|Remove)Permis
 const RETURNS_URLS = /^(?:CreateQueue|GetQueueUrl|ListQueues|ListDeadLetterSourceQueues)$/;
 const SIGNED_REGION = /\/\d{8}\/([a-z0-9-]{1,64})\/sqs\/aws4_request/;
 
-/** Returns whether the query or the form of an unsigned request names an action of SQS. */
+/**
+ * Returns whether the query or the form of an unsigned request names an action of SQS. Throws
+ * InvalidRequest.
+ */
 export function namesSqsAction({ rawQuery }: Received, body: string): boolean {
   return SQS_ACTION.test(parseParameters(rawQuery, body).get("Action") ?? "");
 }
@@ -68,6 +72,7 @@ export function parseSqsCall(
     };
   }
   const action = requireAction(target.replace(/^AmazonSQS\./, ""));
+  if (hasMoreJsonValues(body, LIMITS.sqsParametersMax)) throw tooManyParameters();
   const fields = findJsonObject(body || "{}");
   if (fields === undefined) {
     throw new S3Error("InvalidRequest", { message: "The body must be a JSON object." });
@@ -102,8 +107,15 @@ export function translateResponse(
 }
 
 function parseParameters(rawQuery: string, body: string): URLSearchParams {
+  const { sqsParametersMax: countMax } = LIMITS;
+  if (body.split("&", countMax + 1).length > countMax) throw tooManyParameters();
   const all = [...new URLSearchParams(`${rawQuery}&${body}`)];
   return new URLSearchParams(all.filter(([name]) => !SIGNATURE_PARAMETER.test(name)));
+}
+
+function tooManyParameters(): S3Error {
+  const message = `The call must have at most ${LIMITS.sqsParametersMax} parameters.`;
+  return new S3Error("InvalidRequest", { message });
 }
 
 function requireAction(name: string): string {
