@@ -40,6 +40,10 @@ Deno.test("zs3 localstack grants any role, a web identity and a federation token
     assertEquals((await session.s3("PUT", "/assets/a", "a")).status, 200);
     await session.do("AssumeRole", roleOf("next"));
   }
+  for (const [length, status] of [[1, 400], [2, 200], [32, 200], [33, 400]]) {
+    const reply = await user.act("GetFederationToken", { Name: "a".repeat(length) });
+    assertEquals(reply.status, status, `${length}`);
+  }
   const invalid = { ...roleOf("lambda"), DurationSeconds: "1" };
   assertEquals((await user.act("AssumeRole", invalid)).code, "ValidationError");
 });

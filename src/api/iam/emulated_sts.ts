@@ -44,7 +44,7 @@ async function assumeWithAnyToken(call: ServiceCall, caller: SignedCaller): Prom
 }
 
 async function getFederationToken(call: ServiceCall, caller: SignedCaller): Promise<Result> {
-  const name = call.input.requireRoleName("Name");
+  const name = call.input.requireRoleName("Name", [2, 32]);
   const seconds = call.input.seconds("DurationSeconds", 12 * HOUR, [900, 36 * HOUR]);
   return {
     Credentials: await issueOwn(call, caller, seconds, undefined),

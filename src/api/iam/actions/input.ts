@@ -57,10 +57,12 @@ export class Input {
   }
 
   /** Returns the name of a role or session, whose ARNs and IDs use "/" and ":" as separators. */
-  requireRoleName(parameter: string): string {
+  requireRoleName(parameter: string, [least, most]: readonly [number, number] = [1, 128]): string {
     const name = this.requireString(parameter);
-    if (/^[\w+=,.@-]{1,128}$/.test(name)) return name;
-    throw invalid(`${parameter} must have 1 to 128 letters, digits and characters of +=,.@-_`);
+    if (/^[\w+=,.@-]+$/.test(name) && name.length >= least && name.length <= most) return name;
+    throw invalid(
+      `${parameter} must have ${least} to ${most} letters, digits and characters of +=,.@-_`,
+    );
   }
 
   /** Returns a policy document. Throws MalformedPolicyDocument if it is invalid. */
