@@ -10,6 +10,7 @@ const HOME_PREFIX = /^~(?=$|[/\\])/;
 const MISTAKES: readonly (readonly [pattern: RegExp, expectation: string])[] = [
   [/^["']|["']$/g, "must be given without quotes (an env file passes them on as part of the name)"],
   [/^\s|\s$/g, "must not start or end with a blank"],
+  [/\s#(?!\d)/g, "must not end with a comment (an env file passes it on as part of the name)"],
   [/\$\{?[A-Z_]{2,}|%[A-Z_]{3,}%/g, "must be spelled out (zs3 does not expand variables)"],
   [/^~/g, "must be spelled out (zs3 expands ~/ but not ~USER)"],
   [/\uFFFD/g, "must be valid UTF-8"],

@@ -125,6 +125,8 @@ Deno.test("a data directory with an odd name is refused unless it exists", POSIX
     ["a,b,c,d", "must be one directory, not the list"],
     ['data"', "without quotes"],
     ["data ", "must not start or end with a blank"],
+    ["data # big disk", "must not end with a comment"],
+    ["data #big", "must not end with a comment"],
     ["$HOME", "does not expand variables"],
     ["caf\uFFFD", "must be valid UTF-8"],
   ];
@@ -137,6 +139,7 @@ Deno.test("a data directory with an odd name is refused unless it exists", POSIX
     }
   }
   assertThrows(() => parseConfig([], { ZS3_DATA_DIR: '"/srv/s3"' }), UsageError, "without quotes");
+  assertEquals(parseConfig(["--data-dir=/srv/disk #2"], {}).dataDir, "/srv/disk #2");
   assertThrows(() => parseConfig(["--data-dir=~ann/s3"], {}), UsageError, "not ~USER");
 });
 
