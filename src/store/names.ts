@@ -39,6 +39,25 @@ export const isOperatorBucketName = memoizeLast((name: string): boolean =>
   !IPV4_FORM.test(name) && !BUCKET_RESERVED.test(name)
 );
 
+/** Returns the rule that an invalid name breaks, unless it is the general one. */
+export function findSpecialNameRule(name: string): string | undefined {
+  const [, prefix, suffix] = BUCKET_RESERVED.exec(name) ?? [];
+  if (prefix !== undefined) return `S3 reserves the names that begin with ${prefix}`;
+  if (suffix !== undefined) return `S3 reserves the names that end with ${suffix}`;
+  if (IPV4_FORM.test(name)) return "a name must not be an IP address";
+  if (BUCKET_BAD_NEIGHBOURS.test(name)) return "a dot must not be next to a dot or a dash";
+  return /^[.-]|[.-]$/.test(name) ? "a name must begin and end with a letter or digit" : undefined;
+}
+
+/** Returns InvalidBucketName, with the rule that `name` breaks. */
+export function invalidBucketName(name: string): S3Error {
+  const rule = findSpecialNameRule(name);
+  return new S3Error("InvalidBucketName", {
+    details: { BucketName: name },
+    ...(rule && { message: `The specified bucket is not valid: ${rule}.` }),
+  });
+}
+
 /**
  * The bucket that holds the server's internal data. Requests cannot address it, because a valid
  * bucket name never begins with a dot.

@@ -1,7 +1,14 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
 import { S3Error } from "../../src/base/errors.ts";
-import { checkKey, compareUtf8, isBucketName, isKey, prefixEnd } from "../../src/store/names.ts";
+import {
+  checkKey,
+  compareUtf8,
+  invalidBucketName,
+  isBucketName,
+  isKey,
+  prefixEnd,
+} from "../../src/store/names.ts";
 
 const encoder = new TextEncoder();
 
@@ -142,3 +149,23 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
   }
   return Math.sign(a.length - b.length);
 }
+
+Deno.test("an invalid bucket name is refused with a rule that it breaks", () => {
+  const rules = {
+    "logs--x-s3": "end with --x-s3",
+    "xn--logs": "begin with xn--",
+    "10.0.0.1": "IP address",
+    "logs..old": "next to a dot",
+    "logs-": "end with a letter or digit",
+  };
+  for (const [name, rule] of Object.entries(rules)) {
+    assertEquals(isBucketName(name), false);
+    assertThrows(
+      () => {
+        throw invalidBucketName(name);
+      },
+      S3Error,
+      rule,
+    );
+  }
+});

@@ -10,7 +10,7 @@ import {
   percentDecode,
 } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
-import { checkKey, isOperatorBucketName } from "../../store/names.ts";
+import { checkKey, invalidBucketName, isOperatorBucketName } from "../../store/names.ts";
 import { checkBlankVersion, findBlankVersion } from "./blank_version.ts";
 import type { Call } from "./call.ts";
 import { readParameters } from "./parameters.ts";
@@ -54,9 +54,7 @@ export function parseAddress(
 }
 
 function address(bucket: string, rawKey: string): Address {
-  if (!isOperatorBucketName(bucket)) {
-    throw new S3Error("InvalidBucketName", { details: { BucketName: bucket } });
-  }
+  if (!isOperatorBucketName(bucket)) throw invalidBucketName(bucket);
   if (rawKey === "") return { kind: "bucket", bucket };
   const key = percentDecode(rawKey);
   checkKey(key);

@@ -14,7 +14,7 @@ import { parsePart, UsageError, ValueError } from "./usage_error.ts";
 import type { CacheSpec } from "../../api/admin/caches/provision.ts";
 import type { Fields } from "../../api/protocol/json_body.ts";
 import { isJsonObject } from "../../base/json.ts";
-import { isOperatorBucketName } from "../../store/names.ts";
+import { findSpecialNameRule, isOperatorBucketName } from "../../store/names.ts";
 import { parseEach, readSecretKey, SECRET_FIELDS } from "./declared_identities.ts";
 import type { Environment } from "./flags/flag.ts";
 
@@ -66,7 +66,10 @@ function checkLimitFlags(limits: Pick<CacheRequest, "size" | "unused">): void {
 export function parseDeclaredCaches(settings: Settings, environment: Environment): CacheSpec[] {
   return parseEach(settings, "caches", (name, fields) => {
     if (!isOperatorBucketName(name)) {
-      throw new ValueError("a name must have up to 63 lowercase letters, digits, dots and hyphens");
+      throw new ValueError(
+        findSpecialNameRule(name) ??
+          "a name must have up to 63 lowercase letters, digits, dots and hyphens",
+      );
     }
     if (Object.keys(fields).some((field) => !FIELDS.includes(field))) {
       throw new ValueError(`a cache can have only the fields ${FIELDS.join(", ")}`);

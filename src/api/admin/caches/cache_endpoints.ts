@@ -2,7 +2,7 @@
 
 import { invalidArgument } from "../../../base/errors.ts";
 import { shell } from "../../../base/shell.ts";
-import { isOperatorBucketName } from "../../../store/names.ts";
+import { findSpecialNameRule, isOperatorBucketName } from "../../../store/names.ts";
 import { isCache } from "../../../store/quota.ts";
 import { findServedPath } from "../../s3/buckets/eviction_effects.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
@@ -156,9 +156,8 @@ function checkTarget(
 function parseName(fields: Fields, noun = "a cache"): string {
   const name = fields.string("name") ?? "";
   if (isOperatorBucketName(name)) return name;
-  throw invalidArgument(
-    `The name of ${noun} must be a bucket name: up to 63 lowercase letters, digits, dots and hyphens.`,
-  );
+  const rule = findSpecialNameRule(name) ?? "up to 63 lowercase letters, digits, dots and hyphens";
+  throw invalidArgument(`The name of ${noun} must be a bucket name: ${rule}.`);
 }
 
 /** Requires the final slash, because the prefix `build` would also expire `build-tools/`. */

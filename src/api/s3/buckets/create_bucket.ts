@@ -4,7 +4,7 @@ import { type Payload, readSmallBody } from "../../auth/body/payload.ts";
 import { invalidArgument, notImplemented, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { MINIO_ACCESS } from "../../../store/minio_origin.ts";
-import { isBucketName, SYSTEM_BUCKET } from "../../../store/names.ts";
+import { invalidBucketName, isBucketName, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo, BucketInit, ObjectStore } from "../../../store/object_store.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
@@ -54,9 +54,7 @@ export const createBucket: BucketHandler = async (call) => {
   requireAcceptable(acl, init, services.keyring);
   const found = await services.store.findBucket(bucket);
   const isNew = found === undefined || (found.isMissing && found.owner === owner);
-  if (isNew && !isBucketName(bucket)) {
-    throw new S3Error("InvalidBucketName", { details: { BucketName: bucket } });
-  }
+  if (isNew && !isBucketName(bucket)) throw invalidBucketName(bucket);
   const existing = isNew ? await createOrFind(services.store, bucket, init) : found;
   if (existing !== undefined) {
     checkExisting(existing, init, services);

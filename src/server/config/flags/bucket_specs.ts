@@ -1,7 +1,7 @@
 /** Parses the value of `--buckets`. */
 
 import type { ServedFolder } from "../../../standalone/files/bucket_places.ts";
-import { isOperatorBucketName } from "../../../store/names.ts";
+import { findSpecialNameRule, isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
 import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
 import { parseSetting, ValueError } from "../usage_error.ts";
@@ -102,7 +102,9 @@ function explain(name: string, words: readonly string[]): string {
     return " (drop-unsent needs a size and evict)";
   }
   const isPath = (word: string): boolean => !word.startsWith("dir=") && /[/\\]/.test(word);
-  return [name, ...words].some(isPath) ? " (write a folder as NAME:dir=PATH)" : "";
+  if ([name, ...words].some(isPath)) return " (write a folder as NAME:dir=PATH)";
+  const rule = findSpecialNameRule(name);
+  return rule === undefined ? "" : ` (${rule})`;
 }
 
 /** Treats the folders' paths like those of other settings. Throws UsageError. */
