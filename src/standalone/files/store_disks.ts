@@ -3,7 +3,7 @@
  * server, an extra disk is separate: only its worker touches it.
  */
 
-import { allSettled } from "../../base/async/concurrency.ts";
+import { eachLimited } from "../../base/async/concurrency.ts";
 import { Disk } from "../../base/disk/disk.ts";
 import { findDevice } from "../../base/disk/disk_usage.ts";
 import { join, parentOf } from "../../base/disk/paths.ts";
@@ -18,6 +18,12 @@ import { ask, expect, isLooking, LOOKUP_BATCH, requireAnswers } from "../../base
 import { needMainThread } from "../../base/main_thread_needed.ts";
 import { DiskWorkers, type WorkerKey } from "./disk_workers.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
+
+/**
+ * A late answer counts as another disk, so a lookup must not spend its time behind those of
+ * thousands of other buckets.
+ */
+const CONCURRENT_LOOKUPS = 32;
 
 export class StoreDisks implements Disposable {
   readonly #places: BucketPlaces;
@@ -44,12 +50,10 @@ export class StoreDisks implements Disposable {
     const isUsed = (key: WorkerKey): boolean =>
       this.listSeparate().some((bucket) => this.#keyOf(bucket) === key);
     this.#workers = new DiskWorkers(startThread, isUsed);
-    await allSettled(
-      this.#places.list().map(async (bucket) => {
-        using disk = new Disk(this.#places.pathOf(bucket));
-        if (await disk.locate(this.#device)) this.#separate(bucket, disk.device);
-      }),
-    );
+    await eachLimited(this.#places.list(), CONCURRENT_LOOKUPS, async (bucket) => {
+      using disk = new Disk(this.#places.pathOf(bucket));
+      if (await disk.locate(this.#device)) this.#separate(bucket, disk.device);
+    });
   }
 
   /** Makes a listening worker forward the requests for these buckets, and for later extra disks. */
