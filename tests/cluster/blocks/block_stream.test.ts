@@ -59,6 +59,34 @@ Deno.test("stream: stalled readers stay in the budget, keep nobody out, and can 
   assertEquals([fetched.length, heldBytes()], [2 * (CROWD + 1), 0]);
 });
 
+Deno.test("stream: repeated short ranges read only their pieces, and never a damaged one", async () => {
+  const whole = patternBytes(2 * MiB);
+  const onDisk = whole.slice();
+  const blocks = [0, 1].map((index) => ({ hash: String(index), size: MiB }));
+  const reads = [];
+  const fetcher = {
+    fetch: ({ hash }) => (reads.push(MiB), Promise.resolve(whole.slice(hash * MiB).slice(0, MiB))),
+    fetchSpan(hash, { start, end }) {
+      reads.push(end - start);
+      return Promise.resolve(onDisk.slice(hash * MiB + start, hash * MiB + end));
+    },
+  };
+  const memory = new BlockMemory(new StepTimers());
+  const readAt = async (start: number) => {
+    const chunks = await Array.fromAsync(
+      stream(blocks, fetcher, { start, end: start + 4095 }, memory),
+    );
+    assertEquals(concat(chunks), whole.slice(start, start + 4096));
+    return reads.splice(0);
+  };
+  assertEquals(await readAt(5), [MiB]);
+  assertEquals(await readAt(500_000), [16_384]);
+  assertEquals(await readAt(MiB - 5), [16_384, MiB]);
+  assertEquals(await readAt(MiB - 5), [16_384, 16_384]);
+  onDisk[500_001] ^= 1;
+  assertEquals(await readAt(500_000), [16_384, MiB]);
+});
+
 Deno.test("stream: a few readers keep their blocks under a small budget", async () => {
   const { heldBytes, finish } = await stallReaders(20, () => fail("a piece was read again"));
   assertEquals(heldBytes(), 20 * MiB);

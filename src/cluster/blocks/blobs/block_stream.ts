@@ -1,9 +1,13 @@
 /** Streams a list of blocks, or a byte range of them. */
 
 import { type ChunkSource, openChunkStream } from "../../../base/http/chunk_stream.ts";
+import { KiB } from "../../../base/limits.ts";
 import type { ByteRange } from "../../../store/object_store.ts";
 import type { BlockRef, BlockSpan } from "../block.ts";
 import type { BlockMemory, OpenBlock } from "./open_blocks.ts";
+
+/** A longer range costs more in separate reads of its pieces than its whole block does. */
+const SHORT_RANGE_BYTES_MAX = 128 * KiB;
 
 /** The part of a block that lies within the requested range. */
 interface Piece extends BlockSpan {
@@ -54,6 +58,7 @@ class BlockSource implements ChunkSource {
   readonly takesTurns = true;
   readonly #cursors: Iterator<Cursor, undefined>;
   readonly #memory: BlockMemory;
+  readonly #isShort: boolean;
   #current: Cursor | undefined;
   #next: Cursor | undefined;
 
@@ -63,6 +68,7 @@ class BlockSource implements ChunkSource {
     this.#memory = memory;
     this.#current = cursors.next().value;
     this.#next = cursors.next().value;
+    this.#isShort = size <= SHORT_RANGE_BYTES_MAX && size < (this.#current?.block.size ?? 0);
     memory.readers++;
   }
 
@@ -70,9 +76,10 @@ class BlockSource implements ChunkSource {
     const current = this.#current;
     if (current === undefined) throw new Error("the stream of blocks has been closed");
     const count = Math.min(buffer.length, current.end - current.offset);
-    await current.block.fill(buffer.subarray(0, count), current.offset);
+    const fill = this.#isShort ? "fillShort" : "fill";
+    await current.block[fill](buffer.subarray(0, count), current.offset);
     if (current !== this.#current) return count; // The stream was cancelled in the meantime.
-    if (this.#memory.allowsPrefetch) void this.#next?.block.load();
+    if (this.#memory.allowsPrefetch && !this.#isShort) void this.#next?.block.load();
     current.offset += count;
     if (current.offset < current.end) return count;
     current.block[Symbol.dispose]();

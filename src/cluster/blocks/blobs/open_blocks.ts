@@ -4,9 +4,11 @@
  * Only a whole block can be verified by its hash. When the budget is full, the block that was read
  * least recently is therefore replaced by the CRC-32s of its pieces. Its reader then fetches only
  * the pieces that it sends next, and compares them with those sums. No reader waits for a client.
+ * The sums also serve repeated short ranges, which would otherwise each read and hash a whole block.
  */
 
 import { crc32 } from "node:zlib";
+import { LRUCache } from "lru-cache";
 import type { Timers } from "../../../base/async/timers.ts";
 import { Turns } from "../../../base/async/turns.ts";
 import { freeBytes } from "../../../base/bytes.ts";
@@ -17,6 +19,8 @@ import type { BlockExchange } from "../exchange/block_exchange.ts";
 
 const FETCH_TURN_MS = 2_000;
 const PIECE_BYTES = 16 * KiB;
+/** The blocks whose sums a node retains for short ranges. Each takes about 0.5 KiB. */
+const SUMMED_BLOCKS_MAX = 4096;
 /**
  * Up to this many readers may each hold a block, even beyond a small budget. They use the memory
  * that a crowd's connections would take. Rereading evicted blocks would slow them down.
@@ -32,6 +36,8 @@ export class BlockMemory {
   readers = 0;
   /** The fetches, weighted by their bytes. */
   readonly fetches: Turns;
+  /** The sums of the verified blocks from which short ranges were read, by hash. */
+  readonly sums = new LRUCache<string, Uint32Array>({ max: SUMMED_BLOCKS_MAX });
   readonly #bytesMax: number;
   /** The blocks in memory, with the least recently read one first. */
   readonly #held = new Set<OpenBlock>();
@@ -76,7 +82,7 @@ export class OpenBlock implements Disposable {
   readonly #memory: BlockMemory;
   #loading: Promise<unknown> | undefined;
   #bytes: Bytes | undefined;
-  /** The sums of the pieces, once the verified bytes have been evicted. */
+  /** The sums of the pieces, if the bytes have been verified and are not held. */
   #sums: Uint32Array | undefined;
   #isClosed = false;
 
@@ -100,6 +106,18 @@ export class OpenBlock implements Disposable {
     await this.#loading;
     if (this.#bytes !== undefined) this.#copy(this.#bytes, buffer, offset);
     else if (!await this.#fillFromPieces(buffer, offset)) await this.#fetch(buffer, offset);
+  }
+
+  /** Acts like `fill` for a reader that needs little else of the block. */
+  async fillShort(buffer: Uint8Array, offset: number): Promise<void> {
+    const { hash } = this.#block;
+    this.#sums ??= this.#memory.sums.get(hash);
+    const isSummed = this.#loading === undefined && this.#sums !== undefined;
+    if (isSummed && await this.#fillFromPieces(buffer, offset)) return;
+    await this.fill(buffer, offset);
+    if (this.#bytes !== undefined) {
+      this.#memory.sums.set(hash, this.#sums ??= sumPieces(this.#bytes));
+    }
   }
 
   /** Replaces the bytes with their sums. */
