@@ -271,7 +271,7 @@ Deno.test("a link has the limits of its STS credentials, and ends with them", as
 });
 
 Deno.test("the console's link outlasts its session, and ends with the password", async () => {
-  const { server, admin, create, statusOf } = await openWorld();
+  const { server, admin, create, get, statusOf } = await openWorld();
   const secretKey = "correct horse battery";
   await addMember(admin.do.bind(admin), "ann", [{ bucket: "web", prefix: "" }], secretKey);
   const ann = new TestUser(server, { accessKeyId: "ann", secretKey });
@@ -289,6 +289,7 @@ Deno.test("the console's link outlasts its session, and ends with the password",
   assertEquals(await statusOf(link), 200);
   await admin.do("SetPassword", { UserName: "ann", Password: `${secretKey}2` });
   assertEquals(await statusOf(link), 403);
+  assertStringIncludes((await get(link.base)).text, "has been revoked");
 });
 
 Deno.test("the token is in no log record and no access log", async () => {
