@@ -208,6 +208,6 @@ Deno.test({
     // Deno ends these threads after 10 s without work.
     await new Promise((resolve) => setTimeout(resolve, 13_000));
     const names = readThreads(program.pid, "comm").map((name) => name.trim());
-    assertEquals(names.includes("tokio-runtime-w"), true, names.join());
+    assertEquals(names.includes("tokio-rt-worker"), true, names.join());
   },
 });
