@@ -7,6 +7,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encodeFrame, FRAME_BYTES_MAX } from "../../src/cluster/transport/frame.ts";
 import { PEER_HELLO_BYTES_MAX, PROTOCOLS } from "../../src/cluster/transport/hello.ts";
 import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/address.ts";
+import { SEALED_FRAME_BYTES_MAX } from "../../src/cluster/transport/sealed_frame.ts";
 import { sign, SIGNATURE_HEADER } from "../../src/cluster/transport/signature.ts";
 import type { JsonObject } from "../../src/base/json.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey, TestTimers } from "../support/cluster/peer_node.ts";
@@ -92,7 +93,7 @@ for (const path of PATHS) {
     await using node = new PeerNode({ name: "b" });
     const url = `http://${node.address}`;
     const words = path === HELLO_PATH ? [] : [node.self.id, await askToken(node), "1"];
-    const bodyBytes = (path === HELLO_PATH ? PEER_HELLO_BYTES_MAX : FRAME_BYTES_MAX) + 1;
+    const bodyBytes = (path === HELLO_PATH ? PEER_HELLO_BYTES_MAX : SEALED_FRAME_BYTES_MAX) + 1;
     const request = rawPost(path, headOf(path, words, bodyBytes), bodyBytes);
     await assertRefused(url, request, path === HELLO_PATH ? 403 : "broken");
     assertEquals(node.received.length, 0);

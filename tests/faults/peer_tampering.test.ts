@@ -3,8 +3,9 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { decodeFrame } from "../../src/cluster/transport/frame.ts";
+import { decodeFrame, encodeFrame } from "../../src/cluster/transport/frame.ts";
 import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/address.ts";
+import { openFrame } from "../../src/cluster/transport/sealed_frame.ts";
 import { sign, SIGNATURE_HEADER } from "../../src/cluster/transport/signature.ts";
 import {
   type Message,
@@ -53,9 +54,12 @@ async function failure(run: () => Promise<unknown>): Promise<PeerErrorReason> {
   return (await assertRejects(run, PeerError)).reason;
 }
 
-/** Returns the outcome in the response to a call, without verifying its proof. */
-function outcomeOf({ status, body }: Answer & Pick<Passed, "body">): unknown {
-  return status === 200 ? decodeFrame(body).json.outcome : status;
+/** Returns the outcome in the response to a call, or the status of a refusal. */
+function outcomeOf({ status, signature, body }: Answer & Pick<Passed, "body">): unknown {
+  if (status !== 200) return status;
+  const [bodyBytes, bodyCheck, proof] = signature.split(" ");
+  const head = { words: [], bodyBytes: Number(bodyBytes), bodyCheck, proof };
+  return decodeFrame(openFrame(testKey(), head, body).bytes).json.outcome;
 }
 
 function captured(meddler: TamperingProxy, path: string): Passed {
@@ -83,11 +87,12 @@ Deno.test("a replayed call is not delivered after thousands of later calls", asy
   // Continues the session that was established through the meddler, but calls b directly.
   const [to = "", token = ""] = copy.signature?.split(" ") ?? [];
   const counters = Array.from({ length: PEER_REPLAY_WINDOW * 2 }, (_, at) => at + 2);
+  const body = encodeFrame({ kind: PING.kind, data: {} });
   await eachLimited(counters, 32, async (counter) => {
     const words = [to, token, String(counter)];
-    const { text } = sign(testKey(), "call", [CALL_PATH], words, copy.body);
+    const { text } = sign(testKey(), "call", [CALL_PATH], words, body);
     const remote = { transport: "tcp", hostname: "127.0.0.1", port: 1 } as const;
-    const { path, method, body } = copy;
+    const { path, method } = copy;
     const request = new Request(`http://b${path}`, {
       method,
       body,
@@ -156,13 +161,14 @@ const word = (at: number, change: (word: string) => string) => (request: Passed)
 };
 const otherHex = (text: string) => (text.startsWith("0") ? "1" : "0") + text.slice(1);
 
-/** The fields of a call's header are receiver, token, counter, length, hash and proof. */
+/** The fields of a call's header are receiver, token, counter, length, salt and proof. */
 const ALTERATIONS: Readonly<Record<string, (request: Passed) => Passed>> = {
   "the receiver": word(0, () => "c".repeat(40)),
   "the token": word(1, (token) => token.slice(0, -1) + (token.endsWith("0") ? "1" : "0")),
   "the counter": word(2, (counter) => String(Number(counter) + 1)),
   "the length": word(3, (length) => String(Number(length) + 1)),
-  "the hash": word(4, otherHex),
+  "the salt": word(4, (field) => `sealed:${otherHex(field.slice(7))}`),
+  "the mark of a sealed body": word(4, () => "0".repeat(64)),
   "the proof": word(5, otherHex),
   "the case of the proof": word(5, (proof) => proof.toUpperCase()),
   "a word more": (request) => ({ ...request, signature: `x ${request.signature}` }),

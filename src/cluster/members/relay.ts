@@ -6,6 +6,9 @@
  * After a call has failed, the node looks for a member that can forward its calls. That member may
  * use a route of its own, so longer chains form without any routing messages. The failed call is
  * not repeated, because it may have been delivered.
+ *
+ * A member that gets clear text forwards no calls between two nodes that can seal them. Otherwise,
+ * blocking their link would expose their traffic.
  */
 
 import type { Background } from "../../base/async/background.ts";
@@ -66,10 +69,12 @@ export class Relay implements Transport {
 
   /** The addresses of the members that this node reaches only through others. */
   get brokenLinks(): string[] {
-    const members = new Set(this.#options.membership.others().map(nodeOf));
-    return [...members].filter((id) => this.#routes.has(id)).flatMap((id) =>
-      this.#findContact(id)?.address ?? []
-    );
+    return this.#listAddresses((id) => this.#routes.has(id));
+  }
+
+  /** The addresses of the members to which this node's calls are not encrypted. */
+  get clearTextTo(): string[] {
+    return this.#listAddresses((id) => this.#getsClearText(id));
   }
 
   identify(address: string, timeoutMs: number): Promise<Contact> {
@@ -133,7 +138,7 @@ export class Relay implements Transport {
   }
 
   async #answerPing(from: Contact, { callBack, directly }: JsonObject): Promise<JsonObject> {
-    if (callBack !== true) return {};
+    if (callBack !== true) return { canSeal: true };
     const to = this.#findContact(from.id) ?? from;
     if (directly !== true) return { cannotCall: !await this.reaches(to, VIEW_CALL_MS) };
     const isReached = await isAnswered(this.#callDirectly(to, PING, VIEW_CALL_MS));
@@ -149,6 +154,16 @@ export class Relay implements Transport {
   /** Looks up a node's address, which all of its incarnations share. */
   #findContact(id: NodeId): Contact | undefined {
     return this.#options.membership.contactOf(memberKey(id, 1));
+  }
+
+  /** Returns the addresses of the other members that satisfy the condition. */
+  #listAddresses(isListed: (id: NodeId) => boolean): string[] {
+    const members = new Set(this.#options.membership.others().map(nodeOf));
+    return [...members].filter(isListed).flatMap((id) => this.#findContact(id)?.address ?? []);
+  }
+
+  #getsClearText(id: NodeId): boolean {
+    return this.#options.transport.sendsClearText?.(id) ?? false;
   }
 
   async #callDirectly(to: Contact, message: Message, timeoutMs: number): Promise<Reply> {
@@ -223,7 +238,11 @@ export class Relay implements Transport {
 
   /** Returns the current hop if it still works, or else the first candidate that does. */
   async #findHop(id: NodeId): Promise<NodeId | undefined> {
-    const ping = (hop: NodeId) => this.#callThrough(hop, id, PING, VIEW_CALL_MS).then(() => hop);
+    const ping = async (hop: NodeId): Promise<NodeId> => {
+      const { data } = await this.#callThrough(hop, id, PING, VIEW_CALL_MS);
+      if (data["canSeal"] !== true || !this.#getsClearText(hop)) return hop;
+      throw new PeerError("unreachable", "the route to the node is not encrypted");
+    };
     const current = this.#routes.get(id);
     if (current !== undefined && await succeeds(ping(current))) return current;
     return await Promise.any(this.#nextCandidates(id).map(ping)).catch(() => undefined);

@@ -58,6 +58,7 @@ export function registryTransport(
   };
   return {
     identify: (address, timeoutMs) => inner.identify(address, timeoutMs),
+    sendsClearText: (to) => inner.sendsClearText?.(to) ?? false,
     call: (to, message, timeoutMs) =>
       call(to, message, timeoutMs).catch(async (error) => {
         const reason = error instanceof PeerError && error.reason;

@@ -41,7 +41,7 @@ export class BlockClient implements Disposable {
   async post(
     url: string,
     headers: Readonly<Record<string, string>>,
-    { head, body }: SplitFrame,
+    { head, body }: Pick<SplitFrame, "head" | "body">,
     signal: AbortSignal,
   ): Promise<Response> {
     signal.throwIfAborted();

@@ -5,6 +5,7 @@
 
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import { decodeFrame, encodeFrame } from "./frame.ts";
+import type { OpenedFrame } from "./sealed_frame.ts";
 import { type Contact, type Message, type MessageHandler, PeerFault } from "./transport.ts";
 
 const PEER_FAULT_CHARS_MAX = 1024; // the error message in a response to a peer
@@ -35,22 +36,14 @@ export interface Receiver {
   readonly onFault: (cause: unknown) => void;
 }
 
-/**
- * Handles the encoded frame in `bytes`, and never rejects. `bodyHash` is the BLAKE3 hash of the
- * frame's body, if known.
- */
+/** Handles a frame, and never rejects. */
 export async function deliver(
   { handler, onFault }: Receiver,
   from: Contact,
-  bytes: Uint8Array<ArrayBuffer>,
-  bodyHash?: string,
+  frame: OpenedFrame,
 ): Promise<Answer> {
   try {
-    const message = parseMessage(bytes);
-    const { data, body } = await handler(
-      from,
-      bodyHash === undefined ? message : { ...message, bodyHash },
-    );
+    const { data, body } = await handler(from, parseMessage(frame));
     return encodeFrame({ outcome: "done", data }, body);
   } catch (error) {
     return encodeOutcome(outcomeOfError(error, onFault));
@@ -72,10 +65,12 @@ export function outcomeOfError(error: unknown, onFault: Receiver["onFault"]): Ou
 }
 
 /** Throws PeerFault "malformed". */
-function parseMessage(bytes: Uint8Array<ArrayBuffer>): Message {
-  const { json: { kind, data }, body } = decodeFrame(bytes);
+function parseMessage(frame: OpenedFrame): Message {
+  const { json: { kind, data }, body = frame.body } = decodeFrame(frame.bytes);
   if (typeof kind !== "string" || !isJsonObject(data)) {
     throw new PeerFault("malformed", "the message lacks a kind or data");
   }
-  return body === undefined ? { kind, data } : { kind, data, body };
+  if (body === undefined) return { kind, data };
+  const { bodyHash } = frame;
+  return bodyHash === undefined ? { kind, data, body } : { kind, data, body, bodyHash };
 }

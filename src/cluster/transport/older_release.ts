@@ -3,7 +3,7 @@
 import { lessThan, parse, tryParse } from "@std/semver";
 
 /** The oldest release that a node may run next to this one. */
-export const PREVIOUS_RELEASE = "1.0.0-rc.3";
+export const PREVIOUS_RELEASE = "1.0.0-rc.4";
 
 /** Returns why a node that reports this version may not run next to this one, or undefined. */
 export function findReleaseRefusal(node: string, version: unknown): string | undefined {

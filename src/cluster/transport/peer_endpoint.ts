@@ -3,13 +3,12 @@
  *
  * A request without a valid MAC receives an empty 403 response before its body is read. The
  * response to an authenticated request has a MAC that binds it to that request, so it cannot be
- * swapped or replayed. The protocol does not encrypt, so confidentiality requires HTTPS.
+ * swapped or replayed. A sealed call gets a sealed reply.
  *
  * A call is delivered at most once, because its sequence number is claimed in the session's replay
  * window before its body is read.
  */
 
-import { freeBytes } from "../../base/bytes.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
 import { KiB } from "../../base/limits.ts";
 import { splitBodyMemory } from "../../base/memory.ts";
@@ -17,7 +16,7 @@ import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isPeerPath, joinAddress } from "./address.ts";
 import { Deadline } from "./deadline.ts";
 import { type Answer, deliver, encodeOutcome, outcomeOfError, type Receiver } from "./delivery.ts";
-import { decodeJson, FRAME_BYTES_MAX } from "./frame.ts";
+import { decodeJson } from "./frame.ts";
 import {
   type Caller,
   checkConfig,
@@ -27,9 +26,9 @@ import {
   type Welcome,
 } from "./hello.ts";
 import type { HttpTransportOptions } from "./http_transport.ts";
-import type { ProofKey } from "./proof_key.ts";
-import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
+import { findBytes, freeIfLong, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { ReceiveMemory } from "./receive_memory.ts";
+import { isSealed, openFrame, SEALED_FRAME_BYTES_MAX, sealFrame } from "./sealed_frame.ts";
 import { findSignature, sign, type Signature, SIGNATURE_HEADER, verifyBody } from "./signature.ts";
 import { PEER_SESSION_MS_MAX, SessionTable } from "./link/session_table.ts";
 import { type Contact, PeerFault } from "./transport.ts";
@@ -47,7 +46,7 @@ export interface PeerEndpointOptions
    */
   readonly checkCaller?: ((caller: Caller) => Promise<void>) | undefined;
   /** Receives the source of each call. Unlike a hello, a call cannot be replayed. */
-  readonly onCall?: ((from: Contact, sourceHost: string) => void) | undefined;
+  readonly onCall?: ((from: Contact, sourceHost: string, isSealed: boolean) => void) | undefined;
 }
 
 type PeerRequest = Incoming & Pick<Request, "method" | "url">;
@@ -99,7 +98,7 @@ export class PeerEndpoint {
     const answer = await this.#welcome(bytes, remote)
       .catch((error) => outcomeOfError(error, this.#options.onFault));
     const text = new TextEncoder().encode(JSON.stringify(answer));
-    return signedResponse(key, "welcome", head, text);
+    return signedResponse(sign(key, "welcome", [head.proof], [], text).text, text);
   }
 
   async #welcome(bytes: Uint8Array, remote: Deno.NetAddr): Promise<Welcome> {
@@ -128,7 +127,13 @@ export class PeerEndpoint {
     const { key } = this.#options;
     const head = findSignature(key, "call", [CALL_PATH], request.headers.get(SIGNATURE_HEADER));
     if (head === undefined) return emptyResponse(403);
-    return signedResponse(key, "reply", head, await this.#admit(head, request, remote));
+    const answer = await this.#admit(head, request, remote);
+    if (!isSealed(head)) {
+      return signedResponse(sign(key, "reply", [head.proof], [], answer).text, answer);
+    }
+    const sealed = sealFrame(this.#options, "reply", [head.proof], [], { head: answer });
+    freeIfLong(answer);
+    return signedResponse(sealed.text, sealed.head);
   }
 
   /**
@@ -140,12 +145,12 @@ export class PeerEndpoint {
     if (to !== id) return encodeOutcome({ outcome: "otherNode", id });
     const admission = this.#sessions.admit(token, Number(counter), remote.hostname);
     if (admission.kind !== "admitted") return encodeOutcome({ outcome: admission.kind });
-    this.#options.onCall?.(admission.from, remote.hostname);
+    this.#options.onCall?.(admission.from, remote.hostname, isSealed(head));
     return await this.#receive(head, request, admission.from);
   }
 
   async #receive(head: Signature, request: PeerRequest, from: Contact): Promise<Answer> {
-    if (head.bodyBytes > FRAME_BYTES_MAX) return encodeOutcome({ outcome: "broken" });
+    if (head.bodyBytes > SEALED_FRAME_BYTES_MAX) return encodeOutcome({ outcome: "broken" });
     using deadline = receiveDeadline(this.#options.timers, head.bodyBytes);
     const reservation = await this.#reserveMemory(from, head.bodyBytes, deadline.signal).catch(() =>
       undefined
@@ -156,10 +161,11 @@ export class PeerEndpoint {
     }
     using _reservation = reservation;
     const bytes = await findBytes(request, head.bodyBytes, deadline.signal);
-    const opened = bytes && verifyBody(bytes, head);
-    if (bytes === undefined || opened === undefined) return encodeOutcome({ outcome: "broken" });
-    const answer = await deliver(this.#options, from, bytes, opened.bodyHash);
-    if (bytes.length > PEER_READ_WHOLE_BYTES_MAX) freeBytes(bytes);
+    const frame = bytes && openFrame(this.#options.key, head, bytes);
+    if (frame === undefined) return encodeOutcome({ outcome: "broken" });
+    const answer = await deliver(this.#options, from, frame);
+    freeIfLong(frame.bytes);
+    freeIfLong(frame.body);
     return answer;
   }
 
@@ -187,14 +193,8 @@ function emptyResponse(status: number): Response {
   return new Response(null, { status });
 }
 
-/** Returns a response whose MAC covers the request's MAC, so it is valid only for that request. */
-function signedResponse(
-  key: ProofKey,
-  purpose: "welcome" | "reply",
-  request: Signature,
-  body: Uint8Array<ArrayBuffer>,
-): Response {
-  const { text } = sign(key, purpose, [request.proof], [], body);
-  const headers = { "content-type": "application/octet-stream", [SIGNATURE_HEADER]: text };
+/** Returns a response. Its signature must cover the request's MAC, to bind it to that request. */
+function signedResponse(signature: string, body: Uint8Array<ArrayBuffer>): Response {
+  const headers = { "content-type": "application/octet-stream", [SIGNATURE_HEADER]: signature };
   return new Response(body, { headers });
 }

@@ -1,12 +1,12 @@
 /**
- * A secret key for computing MACs, which this code calls proofs. The key bytes are private, so they
- * cannot be printed or logged.
+ * A secret key for computing MACs, which this code calls proofs, and for deriving other keys. The
+ * key bytes are private, so they cannot be printed or logged.
  */
 
 import type { Buffer } from "node:buffer";
-import { createHash, createHmac } from "node:crypto";
+import { createHmac } from "node:crypto";
 import { isSameString } from "../../base/hashes/constant_time.ts";
-import { HMAC_BLOCK_BYTES, type HmacPads, hmacPads } from "../../base/hashes/hmac_pads.ts";
+import { SealKey } from "./seal_key.ts";
 
 /** The domain separation label. A MAC for one purpose is invalid for any other. */
 export type ProofPurpose =
@@ -17,6 +17,7 @@ export type ProofPurpose =
   | "token"
   | "link"
   | "linkKey"
+  | "frameKey"
   | "fingerprint"
   | "port"
   | "beacon";
@@ -27,13 +28,11 @@ const PROTOCOL = "zs3 peer 2";
 
 export class ProofKey {
   readonly #key: Uint8Array;
-  readonly #pads: HmacPads;
 
   /** The key must be 32 unpredictable bytes. */
   constructor(key: Uint8Array) {
     if (key.length !== 32) throw new RangeError("a proof key has 32 bytes");
     this.#key = new Uint8Array(key);
-    this.#pads = hmacPads(key);
   }
 
   /**
@@ -54,15 +53,9 @@ export class ProofKey {
     return new ProofKey(this.#prove(purpose, facts));
   }
 
-  /**
-   * Returns the HMAC-SHA256 of a fixed-length `head` followed by `bytes`. There is no domain
-   * separation, so the key must be used for nothing else. This takes 11 µs, and `createHmac` 17 µs.
-   */
-  stamp(head: Uint8Array, bytes: Uint8Array): Uint8Array {
-    const { inner, outer } = this.#pads;
-    const hash = createHash("sha256").update(inner).update(head).update(bytes).digest();
-    outer.set(hash, HMAC_BLOCK_BYTES);
-    return createHash("sha256").update(outer).digest();
+  /** Derives an encryption key. The facts must be unique to the sequence that it seals. */
+  deriveSealKey(purpose: "linkKey" | "frameKey", facts: readonly string[]): SealKey {
+    return new SealKey(this.#prove(purpose, facts));
   }
 
   #prove(purpose: ProofPurpose, facts: readonly string[]): Buffer {

@@ -1,6 +1,6 @@
 /** Reads the body of a request or response into a buffer whose size follows the declared length. */
 
-import { openReader } from "../../base/bytes.ts";
+import { freeBytes, openReader } from "../../base/bytes.ts";
 import { KiB } from "../../base/limits.ts";
 import { abortable } from "@std/async/abortable";
 
@@ -35,6 +35,11 @@ export async function findBytes(
   } catch {
     return undefined; // The connection closed, or the signal was aborted.
   }
+}
+
+/** Frees the buffer of a long message now, because the garbage collector would take its time. */
+export function freeIfLong(bytes: Uint8Array<ArrayBuffer> | undefined): void {
+  if (bytes !== undefined && bytes.length > PEER_READ_WHOLE_BYTES_MAX) freeBytes(bytes);
 }
 
 async function readPieces(

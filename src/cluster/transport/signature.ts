@@ -1,7 +1,7 @@
 /**
- * The authentication header of a peer request or response. It holds space-separated fields,
- * the length and digest of the body, and a MAC over all of them. It is verified before the body is
- * read, so an unauthenticated client cannot make a node buffer data.
+ * The authentication header of a peer request or response. It holds space-separated fields, the
+ * length of the body, a field that verifies the body, and a MAC over all of them. It is verified
+ * before the body is read, so an unauthenticated client cannot make a node buffer data.
  */
 
 import { createHash } from "node:crypto";
@@ -19,17 +19,23 @@ export interface Signature {
   /** The fields, which are non-empty and contain no spaces. */
   readonly words: readonly string[];
   readonly bodyBytes: number;
-  /** The digest of the body, as `digestOf` computes it. */
-  readonly bodyDigest: string;
+  /** The digest of a clear body, or the salt of a sealed one (sealed_frame.ts). */
+  readonly bodyCheck: string;
   /** The MAC, which also identifies the request that a response is bound to. */
+  readonly proof: string;
+}
+
+export interface SignedHead {
+  /** The value of the header. */
+  readonly text: string;
   readonly proof: string;
 }
 
 const BODY_BYTES = /^(?:0|[1-9]\d{0,9})$/;
 
 /**
- * Returns the header value and its MAC. `context` is authenticated but not transmitted, because
- * both sides know it.
+ * Returns the header for a body that is not sealed. `context` is authenticated but not transmitted,
+ * because both sides know it.
  */
 export function sign(
   key: ProofKey,
@@ -37,11 +43,22 @@ export function sign(
   context: readonly string[],
   words: readonly string[],
   body: Uint8Array | SplitFrame,
-): { readonly text: string; readonly proof: string } {
+): SignedHead {
   const [length, digest] = body instanceof Uint8Array
     ? [body.length, digestOf(body).digest]
     : [body.head.length + body.body.length, digestOfLong(body.head, body.bodyHash)];
-  const signed = [...words, String(length), digest];
+  return signHead(key, purpose, context, words, length, digest);
+}
+
+export function signHead(
+  key: ProofKey,
+  purpose: ProofPurpose,
+  context: readonly string[],
+  words: readonly string[],
+  bodyBytes: number,
+  bodyCheck: string,
+): SignedHead {
+  const signed = [...words, String(bodyBytes), bodyCheck];
   const proof = key.prove(purpose, [...context, ...signed]);
   return { text: [...signed, proof].join(" "), proof };
 }
@@ -59,23 +76,23 @@ export function findSignature(
   const signed = text.split(" ");
   const proof = signed.pop() ?? "";
   if (!key.isProof(proof, purpose, [...context, ...signed])) return undefined;
-  const [bodyBytes, bodyDigest] = signed.splice(-2);
-  if (bodyBytes === undefined || bodyDigest === undefined) return undefined;
+  const [bodyBytes, bodyCheck] = signed.splice(-2);
+  if (bodyBytes === undefined || bodyCheck === undefined) return undefined;
   if (!BODY_BYTES.test(bodyBytes)) return undefined;
-  return { words: signed, bodyBytes: Number(bodyBytes), bodyDigest, proof };
+  return { words: signed, bodyBytes: Number(bodyBytes), bodyCheck, proof };
 }
 
 /**
- * Verifies the body against the signature, and returns undefined on a mismatch. For a long frame,
+ * Verifies a clear body against its digest, and returns undefined on a mismatch. For a long frame,
  * the result includes the BLAKE3 hash of the frame's body.
  */
 export function verifyBody(
   body: Uint8Array,
-  { bodyBytes, bodyDigest }: Signature,
+  { bodyBytes, bodyCheck }: Signature,
 ): { readonly bodyHash: string | undefined } | undefined {
   if (body.length !== bodyBytes) return undefined;
   const { digest, bodyHash } = digestOf(body);
-  return digest === bodyDigest ? { bodyHash } : undefined;
+  return digest === bodyCheck ? { bodyHash } : undefined;
 }
 
 /**

@@ -5,6 +5,7 @@
  * - MUST deliver a call only to the intended node, which must prove that it has the cluster secret.
  * - MUST NOT deliver a call twice or return the reply to another call, even if the network
  *   duplicates or replays packets.
+ * - MUST hide messages from the network, unless `sendsClearText` says otherwise.
  * - MAY deliver a call and still report a failure to the caller, so handlers must be idempotent.
  * - MUST reject with a PeerError if there is no reply within `timeoutMs`.
  */
@@ -28,7 +29,7 @@ export interface Message {
   readonly body?: Uint8Array<ArrayBuffer>;
   /**
    * The hex BLAKE3 hash of the body, if known. A sender must supply the correct hash. On a received
-   * message, the transport has computed it.
+   * message, it is present only if the transport has computed it.
    */
   readonly bodyHash?: string | undefined;
 }
@@ -86,4 +87,6 @@ export interface Transport {
   /** Returns the authenticated identity of the node at the address. Throws PeerError. */
   identify(address: string, timeoutMs: number): Promise<Contact>;
   call(to: Contact, message: Message, timeoutMs: number): Promise<Reply>;
+  /** Returns whether calls to the node are not encrypted, because it runs the previous release. */
+  sendsClearText?(to: NodeId): boolean;
 }

@@ -47,6 +47,7 @@ import {
 } from "../../cluster/postgres/index/holds.ts";
 import { openMarkFile } from "../../cluster/postgres/mark_file.ts";
 import { findIdentity, prepareSchema, requireSchema } from "../../cluster/postgres/index/schema.ts";
+import { findRejection } from "../../cluster/transport/rejection.ts";
 import { PeerError } from "../../cluster/transport/transport.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
 import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
@@ -67,7 +68,7 @@ import {
   requireCluster,
 } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
-import { awaitSameSecret, findOtherSecret } from "./secret_check.ts";
+import { awaitSameSecret, findHandshakeError } from "./secret_check.ts";
 import {
   describeMachine,
   describeMember,
@@ -246,7 +247,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           const report = reports.get(member.id);
           const rejection = report
             ? undefined
-            : await findOtherSecret(port, member.address, REJECTION_WAIT_MS);
+            : findRejection(await findHandshakeError(port, member.address, REJECTION_WAIT_MS));
           return { ...member, hasHeartbeat: !member.isSilent, report, rejection };
         }),
       );

@@ -13,18 +13,18 @@ import type { PeerPort } from "./peer_port.ts";
 
 const RETRY_MS = 1_000;
 
-/** Returns the refusal of the node at `address`, if it answers and has another secret. */
-export async function findOtherSecret(
+/** Returns the error with which a handshake with the node at `address` fails, if it does. */
+export async function findHandshakeError(
   port: PeerPort,
   address: string,
   timeoutMs = VIEW_CALL_MS,
-): Promise<string | undefined> {
+): Promise<PeerError | undefined> {
   try {
     await port.transport.identify(address, timeoutMs);
     return undefined;
   } catch (error) {
     ignoreUnavailable(error);
-    return error instanceof PeerError && error.code === "secret" ? error.message : undefined;
+    return error instanceof PeerError ? error : undefined;
   }
 }
 
@@ -42,8 +42,8 @@ export async function awaitSameSecret(
     const serving = registry.nodes.filter(({ id, isRemoved, silentMs }) =>
       id !== port.self.id && !isRemoved && silentMs < LIMITS.nodeUnreachableMs
     ).map(({ address }) => address);
-    const refusals = await Promise.all(serving.map((address) => findOtherSecret(port, address)));
-    const refusing = serving.filter((_, index) => refusals[index] !== undefined);
+    const errors = await Promise.all(serving.map((address) => findHandshakeError(port, address)));
+    const refusing = serving.filter((_, index) => errors[index]?.code === "secret");
     if (signal.aborted) throw notReady();
     if (refusing.length === 0) return;
     onWait(`is waiting, because its secret differs from that of ${refusing.join(", ")}`);

@@ -37,6 +37,17 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
       "Start it again. If it will not return, run: zs3 nodes remove a:1 --host=b --port=9001",
     ],
   },
+  "nodes that get clear text": {
+    members: [
+      member("a:1", { version: "2", clearTextTo: ["c:1", "b:1"] }),
+      member("b:1"),
+      member("c:1"),
+    ],
+    problems: [
+      "the nodes run different versions of zs3: 1, 2, and the traffic of b:1, c:1 is not encrypted, because those nodes run 1.0.0-rc.4. " +
+      "Finish the upgrade",
+    ],
+  },
   "a full disk": {
     members: [...THREE.slice(1), member("a:1", { freeBytes: 0.5 * GB })],
     problems: ["the disk of a:1 is 95% full, with 500 MB left. Free some space"],

@@ -494,20 +494,19 @@ for (const id of ["its", "a new"]) {
 }
 
 const REFUSALS = new Map([
-  ["1.0.0-rc.2+dev", "runs a release before"],
+  ["1.0.0-rc.3+dev", "runs a release before"],
   ["nightly", "reports no valid version"],
-  ["1.0.0-rc.3", undefined],
+  ["1.0.0-rc.4", undefined],
 ]);
 
 for (const [version, refusal] of REFUSALS) {
   const mayJoin = refusal === undefined;
-  Deno.test(`a node whose view lacks its version ${version} is asked for it`, async () => {
+  Deno.test(`a member whose view has the version ${version} is checked`, async () => {
     await using bench = await NodeBench.open(3);
     await bench.drive(bench.node(2)[Symbol.asyncDispose]());
     const refusals = [];
     bench.gate = (from, to, { kind, data }) => {
-      if (from === 2 && kind === "cluster.view") delete data.version;
-      if (to === 2 && kind === "node.report") return { data: { version } };
+      if (from === 2 && kind === "cluster.view") data.version = version;
       if (to === 2 && kind === "cluster.view") throw new PeerError("timeout", "lost");
     };
     await bench.start(2, { onRefused: (_, { message }) => refusals.push(message) });
@@ -517,15 +516,12 @@ for (const [version, refusal] of REFUSALS) {
     assertEquals(refusals.some(isExpected), !mayJoin);
   });
 
-  Deno.test(`a new node of ${version} is asked for its version before it is admitted`, async () => {
+  Deno.test(`a new node of ${version} is checked before it is admitted`, async () => {
     await using bench = await NodeBench.open(3);
     await fill(bench, 0);
     bench.gate = (from, to, { kind, data }) => {
-      if (from === 3 && kind === "cluster.view") delete data.version;
+      if (from === 3 && kind === "cluster.view") data.version = version;
       if (to === 3 && kind === "cluster.view" && !mayJoin) throw new PeerError("timeout", "lost");
-      if (to !== 3 || kind !== "node.report") return;
-      if (from === 0 || mayJoin) return { data: { version } };
-      throw new PeerError("unreachable", "the node has exited");
     };
     await bench.start(3, bootstrapOf(0, 1, 2));
     await bench.sleep(10_000);

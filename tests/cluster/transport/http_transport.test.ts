@@ -72,7 +72,7 @@ for (const isTls of [false, true]) {
         const content = {
           data,
           ...(body && { body }),
-          ...(body && isLong && { bodyHash: blake3Hex(body) }),
+          ...(body && isLong && isTls && { bodyHash: blake3Hex(body) }),
         };
         assertEquals(await a.transport.call(b.contact, message, LONG_TIMEOUT_MS), content);
         assertEquals(b.received.splice(0), [{ from: a.contact, message: { kind, ...content } }]);
@@ -81,9 +81,10 @@ for (const isTls of [false, true]) {
   });
 }
 
-Deno.test("a body hash from the caller is used, and a wrong one fails authentication", async () => {
-  await using a = new PeerNode({ name: "a" });
-  await using b = new PeerNode({ name: "b" });
+Deno.test("over TLS, the caller's body hash is used, and a wrong one is refused", async () => {
+  const tls = makeCertificate();
+  await using a = new PeerNode({ name: "a", tls });
+  await using b = new PeerNode({ name: "b", tls });
   const body = patternBytes(100_000);
   const call = (bodyHash: string) =>
     a.transport.call(b.contact, { kind: "test.hash", data: {}, body, bodyHash }, LONG_TIMEOUT_MS);
@@ -297,6 +298,8 @@ Deno.test("a restarted peer receives the call once, in a new session", async () 
   const { contact, port } = before;
   await a.transport.call(contact, PING, LONG_TIMEOUT_MS);
   await before[Symbol.asyncDispose]();
+  // This call uses up the closed connection, which may still be in the pool. The session stays.
+  await assertPeerError("unreachable", () => a.transport.call(contact, PING, LONG_TIMEOUT_MS));
   await using after = new PeerNode({ name: "b", port });
   // The "unknownSession" response arrives while a body of this size is still being sent.
   const large = { ...PING, body: patternBytes(PEER_BODY_BYTES_MAX) };

@@ -15,6 +15,7 @@ import {
   LinkEndpoint,
 } from "../../../src/cluster/transport/link/link_endpoint.ts";
 import {
+  LINK_KIND,
   LINK_TICKET_MS_MAX,
   LINK_TICKETS_MAX,
   linkHead,
@@ -148,7 +149,7 @@ async function assertPeerError(
 Deno.test("short calls use the link once it is open, and other calls use the inner transport", async () => {
   await using pair = new Pair();
   assertEquals(await pair.call(), { data: PING.data });
-  assertEquals(pair.beneath, ["peer.link", "test.ping"]);
+  assertEquals(pair.beneath, [LINK_KIND, "test.ping"]);
   await pair.connect();
   assertEquals(await pair.call(), { data: PING.data });
   assertEquals([pair.beneath, pair.received], [[], [PING]]);
@@ -278,7 +279,7 @@ Deno.test("opening a link requires the cluster key and an unused ticket", async 
   await using pair = new Pair();
   await pair.connect();
   const [used = ""] = pair.heads;
-  const { data: { ticket } } = await pair.endpoint.handler(A, { kind: "peer.link", data: {} });
+  const { data: { ticket } } = await pair.endpoint.handler(A, { kind: LINK_KIND, data: {} });
   const heads = [
     "",
     "x",
@@ -300,7 +301,7 @@ Deno.test("tickets expire quickly, and their number is bounded", async () => {
   const ask = async () =>
     linkHead(
       testKey(),
-      String((await pair.endpoint.handler(A, { kind: "peer.link", data: {} })).data["ticket"]),
+      String((await pair.endpoint.handler(A, { kind: LINK_KIND, data: {} })).data["ticket"]),
     );
   const late = await ask();
   timers.skip(LINK_TICKET_MS_MAX);

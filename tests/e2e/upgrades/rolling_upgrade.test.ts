@@ -1,9 +1,8 @@
 /** Upgrades both kinds of cluster while they serve, with the commands of the manual. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { allSettled } from "../../../src/base/async/concurrency.ts";
 import { sleep, systemTimers } from "../../../src/base/async/timers.ts";
-import { VERSION_NUMBER } from "../../../src/base/version.ts";
 import { PREVIOUS_RELEASE } from "../../../src/cluster/transport/older_release.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { runProgram } from "../../support/programs/program.ts";
@@ -70,10 +69,12 @@ function testUpgrade(release: string, main: string | undefined, kind: string): v
         await cluster.put(index);
       };
       await allSettled([load(), upgrade().finally(() => isOver = true)]);
-      // Status recognizes an unfinished upgrade by the nodes' version numbers.
-      if (index === 0 && release !== VERSION_NUMBER) {
-        assert((await run(beforeFirst)).stdout.includes("Finish the upgrade"));
-      }
+      const { problemDetails } = await cluster.status(0);
+      const { message = "" } = problemDetails.find(({ kind }) => kind === "mixed-versions") ?? {};
+      assertEquals(
+        /the traffic of (.*) is not encrypted/.exec(message)?.[1].split(", ") ?? [],
+        indexes.slice(index + 1).map((old) => `127.0.0.1:${port + old}`).sort(),
+      );
     }
     await repeat(afterLast);
     await cluster.assertServes(2);

@@ -47,10 +47,12 @@ for (const release of RELEASES) {
         await assertRejects(() => cluster.start(2, main), Error, "a later version of zs3");
       } else if (kind === "PostgreSQL") {
         await cluster.start(2, main);
-        const isReported = async () =>
-          /different versions/.test((await cluster.status(0)).problems);
-        // A node of 0.9.0 shares no protocol with the others, which cannot ask for its report.
-        if (release !== "0.9.0") await until(isReported, "the problem of the different versions");
+        const old = `127.0.0.1:${cluster.port + 2}`;
+        const isNamed = async () =>
+          (await cluster.status(0)).problemDetails.some(({ kind, subject }) =>
+            kind === "node-rejects" && subject === old
+          );
+        await until(isNamed, "the problem of the old node");
         await cluster.stop(1);
         await assertRejects(() => cluster.start(1), Error, REFUSAL);
         await cluster.stop(2);
@@ -80,7 +82,7 @@ for (const release of RELEASES) {
 }
 
 function findRefusal(release: string, kind: string): string {
-  if (kind === "PostgreSQL" || releasesSince("1.0.0-rc.1").includes(release)) return REFUSAL;
+  if (kind === "PostgreSQL") return REFUSAL;
   if (release === "0.2.0") return EARLIEST_REFUSAL;
   // Release 0.1.0 answers a handshake as a node with another secret does.
   return release === "0.1.0" ? "Nothing was changed" : OLD_PEERS_REFUSAL;

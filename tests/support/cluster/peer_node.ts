@@ -101,6 +101,7 @@ export class PeerNode implements AsyncDisposable {
       },
       bodyMemoryBytesMax: options.bodyMemoryBytesMax,
       checkCaller: options.checkCaller,
+      onCall: (from, sourceHost, isSealed) => this.transport.noteCall(from, sourceHost, isSealed),
       onFault: (cause) => this.faults.push(cause),
     });
     this.#server = serve(options, (request, { remoteAddr }) => {

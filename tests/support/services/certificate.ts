@@ -8,6 +8,8 @@ import { createHash, generateKeyPairSync, type KeyObject, sign } from "node:cryp
 export interface TestCertificate {
   /** The CA certificate that clients must trust, in PEM format. */
   readonly authority: string;
+  /** The CA's private key, in PEM format. */
+  readonly authorityKey: string;
   /** The server's certificate. It and `privateKey` are in PEM format. */
   readonly certificate: string;
   readonly privateKey: string;
@@ -49,6 +51,7 @@ export function makeCertificate({ days = 90, authorityDays = 90 } = {}): TestCer
       extension(OID.subjectKeyIdentifier, der(0x04, keyId(serverKeys.publicKey))),
       extension(OID.authorityKeyIdentifier, sequence(der(0x80, authorityId))),
     ]),
+    authorityKey: authorityKeys.privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
     privateKey: serverKeys.privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
   };
 }

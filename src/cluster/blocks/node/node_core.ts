@@ -164,8 +164,9 @@ export class NodeCore {
   }
 
   /** Returns the fields of this node's report that describe its links and its repair. */
-  describeFaults(): { brokenLinks: string[]; repairWaits: string[] } {
-    return { brokenLinks: this.relay.brokenLinks, repairWaits: this.upkeep.listWaits() };
+  describeFaults(): Record<"brokenLinks" | "clearTextTo" | "repairWaits", string[]> {
+    const { brokenLinks, clearTextTo } = this.relay;
+    return { brokenLinks, clearTextTo, repairWaits: this.upkeep.listWaits() };
   }
 
   /** Starts the upkeep, and returns a function that triggers its next round immediately. */

@@ -1,10 +1,10 @@
 /**
- * Multiplexes messages over a stream of authenticated pieces. A piece holds parts of all the
- * messages that are queued when the connection becomes writable, under one MAC. A long message
+ * Multiplexes messages over a stream of sealed pieces. A piece holds parts of all the
+ * messages that are queued when the connection becomes writable, under one tag. A long message
  * therefore does not block short ones, and many short messages cost little more than one.
  *
- * A piece consists of the payload length (4 bytes, big-endian), an HMAC over the stream's
- * direction, the piece's sequence number and the payload, and then the payload. The payload is a
+ * A piece consists of the payload length (4 bytes, big-endian), the encrypted payload and its tag.
+ * Each direction has its own key, and the nonce is the piece's sequence number. The payload is a
  * series of parts. Each part starts with the message number (4 bytes), the part's length (4 bytes)
  * and a flag for the last part of a message (1 byte).
  *
@@ -13,13 +13,15 @@
  */
 
 import { concat } from "@std/bytes/concat";
-import { isSameBytes } from "../../../base/hashes/constant_time.ts";
+import { TAG_BYTES } from "../../../base/aead.ts";
 import { KiB } from "../../../base/limits.ts";
 import type { ProofKey } from "../proof_key.ts";
+import { freeIfLong } from "../receive.ts";
+import type { SealKey } from "../seal_key.ts";
 
 const LINK_PIECE_BYTES_MAX = 256 * KiB;
 
-/** The direction of a stream. The MAC covers it, so a piece cannot be reflected to its sender. */
+/** The direction of a stream. It selects the key, so a piece cannot be reflected to its sender. */
 export type LinkDirection = "calls" | "answers";
 
 export interface LinkMessage {
@@ -31,9 +33,7 @@ export interface LinkMessage {
 /** The error for a stream that fails authentication, is malformed, or exceeds a limit. */
 export class LinkBroken extends Error {}
 
-const PROOF_BYTES = 32;
 const LENGTH_BYTES = 4;
-const HEAD_BYTES = LENGTH_BYTES + PROOF_BYTES;
 const PART_HEAD_BYTES = 9;
 /** The maximum number of bytes that one message may occupy in a piece. */
 const PART_BYTES_MAX = LINK_PIECE_BYTES_MAX / 4;
@@ -49,11 +49,11 @@ interface Part {
 }
 
 export class LinkWriter {
-  readonly #prove: Prover;
+  readonly #key: SealKey;
   #waiting: Waiting[] = [];
 
   constructor(key: ProofKey, way: LinkDirection) {
-    this.#prove = prover(key, way);
+    this.#key = key.deriveSealKey("linkKey", [way]);
   }
 
   get isEmpty(): boolean {
@@ -69,10 +69,10 @@ export class LinkWriter {
   take(): Uint8Array<ArrayBuffer> {
     const parts = this.#takeParts();
     const payload = parts.reduce((sum, { bytes }) => sum + PART_HEAD_BYTES + bytes.length, 0);
-    const piece = new Uint8Array(HEAD_BYTES + payload);
+    const piece = new Uint8Array(LENGTH_BYTES + payload + TAG_BYTES);
     const view = new DataView(piece.buffer);
     view.setUint32(0, payload);
-    let at = HEAD_BYTES;
+    let at = LENGTH_BYTES;
     for (const { number, bytes, isLast } of parts) {
       view.setUint32(at, number);
       view.setUint32(at + 4, bytes.length);
@@ -80,7 +80,7 @@ export class LinkWriter {
       piece.set(bytes, at + PART_HEAD_BYTES);
       at += PART_HEAD_BYTES + bytes.length;
     }
-    piece.set(this.#prove(piece.subarray(HEAD_BYTES)), LENGTH_BYTES);
+    this.#key.seal(piece.subarray(LENGTH_BYTES, at), piece.subarray(LENGTH_BYTES));
     return piece;
   }
 
@@ -107,37 +107,37 @@ export class LinkWriter {
 }
 
 export class LinkReader {
-  readonly #prove: Prover;
+  readonly #key: SealKey;
   readonly #messageBytesMax: number;
   readonly #messagesMax: number;
   /** The buffered chunks of the incomplete piece. */
-  #held: Uint8Array[] = [];
+  #held: Uint8Array<ArrayBuffer>[] = [];
   #heldBytes = 0;
   /** The partially received messages, by number. */
   readonly #partial = new Map<number, { readonly parts: Uint8Array[]; bytes: number }>();
 
   /** The reader reassembles at most `messagesMax` messages at a time, of `messageBytesMax` each. */
   constructor(key: ProofKey, way: LinkDirection, messageBytesMax: number, messagesMax: number) {
-    this.#prove = prover(key, way);
+    this.#key = key.deriveSealKey("linkKey", [way]);
     this.#messageBytesMax = messageBytesMax;
     this.#messagesMax = messagesMax;
   }
 
   /**
-   * Consumes a chunk of the stream, and returns the messages that it completes. Throws LinkBroken,
-   * after which the reader must not be used.
+   * Consumes a chunk of the stream, which it overwrites, and returns the messages that the chunk
+   * completes. Throws LinkBroken, after which the reader must not be used.
    */
-  read(chunk: Uint8Array): LinkMessage[] {
+  read(chunk: Uint8Array<ArrayBuffer>): LinkMessage[] {
     this.#held.push(chunk);
     this.#heldBytes += chunk.length;
     const messages: LinkMessage[] = [];
     for (let piece = this.#takePiece(); piece !== undefined; piece = this.#takePiece()) {
-      const payload = piece.subarray(HEAD_BYTES);
-      const proof = piece.subarray(LENGTH_BYTES, HEAD_BYTES);
-      if (!isSameBytes(this.#prove(payload), proof)) {
-        throw new LinkBroken("a piece has an invalid MAC");
-      }
-      for (const part of readParts(payload)) {
+      const payload = this.#key.open(piece.subarray(LENGTH_BYTES));
+      if (payload === undefined) throw new LinkBroken("a piece is not authentic");
+      // The copy is cheaper than a second buffer that waits for the garbage collector.
+      piece.set(payload, LENGTH_BYTES);
+      freeIfLong(payload);
+      for (const part of readParts(piece.subarray(LENGTH_BYTES, -TAG_BYTES))) {
         const bytes = this.#join(part);
         if (bytes !== undefined) messages.push({ number: part.number, bytes });
       }
@@ -146,13 +146,13 @@ export class LinkReader {
   }
 
   /** Removes and returns the next complete piece from the buffer, if there is one. */
-  #takePiece(): Uint8Array | undefined {
-    if (this.#heldBytes < HEAD_BYTES) return undefined;
+  #takePiece(): Uint8Array<ArrayBuffer> | undefined {
+    if (this.#heldBytes < LENGTH_BYTES) return undefined;
     const [first] = this.#held;
-    let all = first !== undefined && first.length >= HEAD_BYTES ? first : this.#coalesce();
+    let all = first !== undefined && first.length >= LENGTH_BYTES ? first : this.#coalesce();
     const payload = viewOf(all).getUint32(0);
     if (payload > LINK_PIECE_BYTES_MAX) throw new LinkBroken("a piece is too long");
-    const length = HEAD_BYTES + payload;
+    const length = LENGTH_BYTES + payload + TAG_BYTES;
     if (this.#heldBytes < length) return undefined;
     if (all.length < length) all = this.#coalesce();
     this.#heldBytes -= length;
@@ -161,7 +161,7 @@ export class LinkReader {
     return all.subarray(0, length);
   }
 
-  #coalesce(): Uint8Array {
+  #coalesce(): Uint8Array<ArrayBuffer> {
     const all = concat(this.#held);
     this.#held = [all];
     return all;
@@ -186,21 +186,6 @@ export class LinkReader {
     }
     return undefined;
   }
-}
-
-type Prover = (payload: Uint8Array) => Uint8Array;
-
-/**
- * Returns a function that computes the MACs of consecutive payloads, with their sequence numbers.
- */
-function prover(key: ProofKey, way: LinkDirection): Prover {
-  const place = new DataView(new ArrayBuffer(9));
-  place.setUint8(0, way === "calls" ? 1 : 2);
-  let count = 0n;
-  return (payload) => {
-    place.setBigUint64(1, ++count);
-    return key.stamp(new Uint8Array(place.buffer), payload);
-  };
 }
 
 function readParts(payload: Uint8Array): Part[] {

@@ -17,7 +17,7 @@ export class LinkEnd {
   #isWaking = false;
   #isEnded = false;
 
-  /** `key` is the MAC key, which is unique to this link. */
+  /** `key` must be unique to this link, and used for only one end that sends in this direction. */
   constructor(key: ProofKey, sends: LinkDirection, incomingBytesMax: number) {
     const receives = sends === "calls" ? "answers" : "calls";
     this.#writer = new LinkWriter(key, sends);
@@ -61,7 +61,7 @@ export class LinkEnd {
    * LinkBroken or the stream's error.
    */
   async receive(
-    incoming: ReadableStream<Uint8Array>,
+    incoming: ReadableStream<Uint8Array<ArrayBuffer>>,
     onMessages: (messages: readonly LinkMessage[]) => void,
     signal?: AbortSignal,
   ): Promise<void> {

@@ -85,7 +85,7 @@ class ServedLink {
   }
 
   /** Serves calls until the incoming stream ends, fails authentication or times out. */
-  async serve(incoming: ReadableStream<Uint8Array>): Promise<void> {
+  async serve(incoming: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
     const cancelWatch = this.#watch();
     try {
       await Promise.race([
@@ -117,7 +117,7 @@ class ServedLink {
     const isBusy = this.#inFlight > PEER_CALLS_IN_FLIGHT_MAX;
     const answer = isBusy
       ? encodeOutcome({ outcome: "refused", code: "busy", message: "too many concurrent calls" })
-      : await deliver(this.#options, this.#from, bytes);
+      : await deliver(this.#options, this.#from, { bytes });
     this.#end.send({ number, bytes: answer });
     this.#inFlight--;
     if (this.#isClosing && this.#inFlight === 0) this.#end.end();

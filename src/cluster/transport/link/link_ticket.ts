@@ -14,8 +14,11 @@ import { PEER_HEAD_CHARS_MAX } from "../signature.ts";
 export const LINK_TICKET_MS_MAX = 10_000;
 export const LINK_TICKETS_MAX = 1024;
 
-/** The message kind of a ticket request. */
-export const LINK_KIND = "peer.link";
+/**
+ * The message kind of a ticket request. The previous release, whose links are not sealed, has
+ * another one. It therefore shares no link with this release, and each call is a single request.
+ */
+export const LINK_KIND = "peer.sealedLink";
 
 const TICKET_BYTES = 16;
 
@@ -31,7 +34,7 @@ export function findTicket(key: ProofKey, head: string | null): string | undefin
   return key.isProof(proof, "link", [LINK_PATH, ticket]) ? ticket : undefined;
 }
 
-/** Derives the MAC key for the link that the ticket opens. */
+/** Derives the key of the link that the ticket opens. */
 export function linkKey(key: ProofKey, ticket: string): ProofKey {
   return key.derive("linkKey", [ticket]);
 }

@@ -6,7 +6,8 @@
  * never waits for a link, so nodes still work behind a proxy that buffers streams.
  *
  * A link's key is derived from the cluster key and a single-use ticket, so traffic that was
- * recorded on one link cannot be replayed on another.
+ * recorded on one link cannot be replayed on another. A link is sealed also over TLS, because
+ * its pieces need a tag anyway.
  */
 
 import { afterExcludingPauses, type Timers } from "../../../base/async/timers.ts";
@@ -20,6 +21,7 @@ import type { ProofKey } from "../proof_key.ts";
 import {
   type Contact,
   type Message,
+  type NodeId,
   nodeStopping,
   PeerError,
   type Reply,
@@ -54,6 +56,10 @@ export class LinkTransport implements Transport, AsyncDisposable {
 
   identify(address: string, timeoutMs: number): Promise<Contact> {
     return this.#options.inner.identify(address, timeoutMs);
+  }
+
+  sendsClearText(to: NodeId): boolean {
+    return this.#options.inner.sendsClearText?.(to) ?? false;
   }
 
   async call(to: Contact, message: Message, timeoutMs: number): Promise<Reply> {
@@ -111,7 +117,9 @@ export class LinkTransport implements Transport, AsyncDisposable {
     }
   }
 
-  async #connect(to: Contact): Promise<{ link: Link; incoming: ReadableStream<Uint8Array> }> {
+  async #connect(
+    to: Contact,
+  ): Promise<{ link: Link; incoming: ReadableStream<Uint8Array<ArrayBuffer>> }> {
     const { inner, key, timers } = this.#options;
     const late = new AbortController();
     const cancel = timers.after(LINK_OPEN_MS_MAX, () => late.abort(nodeStopping()));
@@ -196,7 +204,7 @@ class Link {
   }
 
   /** Receives responses until the link ends. Never rejects. */
-  async serve(incoming: ReadableStream<Uint8Array>): Promise<void> {
+  async serve(incoming: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
     try {
       await this.end.receive(incoming, (messages) => this.#take(messages), this.signal);
     } catch {
