@@ -36,14 +36,8 @@ export const GUARDS: readonly Break[] = [
   {
     name: "a peer accepts the view of an older member",
     file: "cluster/peers/membership/gossip.ts",
-    change: ["await this.#askReport(from)", "data"],
-    caughtBy: ["cluster/peers/cluster_id.test.ts", "whose view lacks its version"],
-  },
-  {
-    name: "a peer admits a new node before it knows its release",
-    file: "cluster/peers/membership/gossip.ts",
-    change: ["report === undefined", "false"],
-    caughtBy: ["cluster/peers/cluster_id.test.ts", "before it is admitted"],
+    change: ["refusal !== undefined", "false"],
+    caughtBy: ["cluster/peers/cluster_id.test.ts", "whose view has the version"],
   },
   {
     name: "a node migrates PostgreSQL beside an older one",
