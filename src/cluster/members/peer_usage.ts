@@ -34,7 +34,7 @@ export class PeerUsage {
     );
   }
 
-  /** Returns the JSON of each node that has answered. Earlier releases do not know the message. */
+  /** Returns the JSON of each node that has answered. */
   async askKeyUses(): Promise<string[]> {
     const asked = this.#others().map((member) => this.#peers.ask(member, "node.keyUses"));
     const replies = await Promise.all(asked);
