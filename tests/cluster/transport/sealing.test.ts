@@ -74,7 +74,8 @@ Deno.test("equal calls, and equal replies to a replayed call, are sealed with di
   await pair.call();
   const [, first, second] = pair.proxy.requests;
   assertNotEquals(first.body.subarray(0, 16), second.body.subarray(0, 16));
-  const [one, two] = [await send(pair.b.address, first), await send(pair.b.address, first)];
+  const one = await send(pair.b.address, first);
+  const two = await send(pair.b.address, first);
   assertNotEquals(one.body.subarray(0, 16), two.body.subarray(0, 16));
 });
 
