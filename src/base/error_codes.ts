@@ -71,6 +71,10 @@ export const ERRORS = {
   ],
   InvalidToken: [400, "The provided token is malformed or otherwise invalid."],
   InvalidURI: [400, "Couldn't parse the specified URI."],
+  InvalidWriteOffset: [
+    400,
+    "The write offset value that you specified does not match the current object size.",
+  ],
   "KMS.NotFoundException": [400, "The encryption key does not exist."],
   KeyTooLongError: [400, "Your key is too long: at most 1024 bytes of UTF-8 are allowed."],
   LimitExceeded: [409, "A limit was exceeded."],

@@ -8,9 +8,11 @@ import { retryOn } from "../base/async/backoff.ts";
 import type { FileAccess } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import type { BodyMd5 } from "../base/hashes/body_md5.ts";
+import type { StoredObject } from "./model.ts";
 import type {
   Body,
   BodyDigest,
+  Checksum,
   KeyAddress,
   ObjectInfo,
   OpenObject,
@@ -47,7 +49,34 @@ export type ReadPurpose = "download" | "partCopy" | "verification" | "comparison
 /** Waits for the memory to copy `size` bytes. */
 export type TakeTurn = (size: number) => Promise<Disposable | undefined>;
 
+/** The bytes of an object after an append, and their hashes. */
+export interface Grown<Blob> {
+  readonly blob: Blob;
+  /** Whether `blob` is a new copy of the whole object. Otherwise it refers to the tail's blob. */
+  readonly isCopy: boolean;
+  /** The MD5 of all bytes. */
+  readonly md5: string;
+  readonly checksum: Checksum;
+}
+
+/** One attempt to append to an object. It continues the hashes of that object. */
+export interface Growth<Blob> extends Disposable {
+  /** Hashes the next chunk of the new bytes. */
+  take(chunk: Uint8Array): Promise<void>;
+  /** Returns the longer object, once `take` has seen all bytes of `tail`. Throws BlobGone. */
+  extend(tail: Blob): Promise<Grown<Blob>>;
+}
+
+export interface Appender<Blob> {
+  /** Throws NotImplemented if no object of the bucket can be appended to. */
+  requireBucket(bucket: string): void;
+  /** Reads the object once if its hashes cannot be resumed. Throws BlobGone or ObjectDamaged. */
+  open(base: StoredObject<Blob>, sizeHint: number | undefined): Promise<Growth<Blob>>;
+}
+
 export interface Blobs<Blob> {
+  /** Present if the engine can append to an object without rewriting it. */
+  readonly appender?: Appender<Blob>;
   /**
    * Stores a body. On return the bytes are durable, or become durable with the index change that
    * references them. Throws StorageFull and the body's errors. If a change of the key would

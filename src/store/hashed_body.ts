@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { concat } from "@std/bytes/concat";
-import type { Body, BodyDigest } from "./object_store.ts";
+import type { Body, BodyDigest, ByteRange, OpenObject } from "./object_store.ts";
 import { KiB } from "../base/limits.ts";
 
 export const INLINE_BODY_BYTES_MAX = 64 * KiB; // a body up to this size is read whole into memory
@@ -23,6 +23,12 @@ export class HashedChunks implements Body {
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     yield* this.chunks;
   }
+}
+
+/** Yields the bytes of an open object, whether they are in memory or streamed. */
+export async function* chunksOf(object: OpenObject, range?: ByteRange): AsyncGenerator<Uint8Array> {
+  const body = object.body(range);
+  yield* body instanceof Uint8Array ? [body] : body;
 }
 
 /** Reads a whole body into memory and hashes it. Throws the body's errors. */

@@ -330,6 +330,11 @@ export interface PutRequest extends KeyAddress {
   readonly cause?: Cause;
 }
 
+export interface AppendRequest extends PutRequest {
+  /** The size that the object must have. With 0, a missing object is created. */
+  readonly offset: number;
+}
+
 export interface CopyRequest {
   readonly from: VersionAddress;
   readonly to: KeyAddress;
@@ -628,6 +633,11 @@ export interface ObjectStore extends IndexQueries, AsyncDisposable {
    * and PreconditionFailed or NoSuchKey if the condition fails.
    */
   put(request: PutRequest): Promise<ObjectInfo>;
+  /**
+   * Adds the body to the end of an object, which keeps its metadata. Throws the errors of `put`,
+   * InvalidWriteOffset, and NotImplemented where the store cannot append.
+   */
+  append(request: AppendRequest): Promise<ObjectInfo>;
   /**
    * Deletes an object or version. In a versioned bucket, adds a delete marker unless a version is
    * named. Deleting a missing object succeeds. Throws NoSuchBucket, and PreconditionFailed or

@@ -8,6 +8,7 @@
  */
 
 import { discardChunks } from "../base/http/chunk_stream.ts";
+import { append } from "./append.ts";
 import type { Blobs } from "./blobs.ts";
 import { copy } from "./copy.ts";
 import { ObjectDamaged } from "./damaged_objects.ts";
@@ -212,6 +213,10 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
       const event = cause?.by === "form" ? "ObjectCreated:Post" : "ObjectCreated:Put";
       return await this.#core.put({ info, parts: undefined, blob }, condition, event, cause);
     });
+  }
+
+  append(request: api.AppendRequest): Promise<api.ObjectInfo> {
+    return append(this.#core, request);
   }
 
   /**

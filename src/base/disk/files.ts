@@ -118,7 +118,7 @@ export interface Files {
   /** Resolves all symlinks. Returns undefined if the path is missing. */
   realPath(path: string): string | undefined;
   /**
-   * Opens a file for reading, and with `toSync` also for syncing. Returns undefined if it is
+   * Opens a file for reading, and with `toSync` also for writing and syncing. Returns undefined if it is
    * missing.
    */
   open(path: string, toSync?: boolean): OpenFile | undefined;
@@ -312,15 +312,16 @@ export const diskFiles: Files = {
   },
 };
 
-/** Works like `Files.open`. On an extra disk, the file has only asynchronous reads. */
+/** Works like `Files.open`. On an extra disk, the file has only asynchronous calls. */
 export function openToRead(
   files: Pick<Files, "open">,
   path: string,
+  alsoToWrite?: true,
 ): OpenFile | undefined | Promise<OpenFile | undefined> {
   const channel = findDisk(path)?.channel;
-  if (channel === undefined) return files.open(path);
+  if (channel === undefined) return files.open(path, alsoToWrite);
   // The thread opens the file synchronously, so no later change in its queue can come first.
-  return channel.call<number>(0, "openSync", path, { read: true })
+  return channel.call<number>(0, "openSync", path, { read: true, write: alsoToWrite === true })
     .then((handle) => new DiskFile(remoteFile(channel, handle)), ignoreMissing);
 }
 

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { isMemoryTight } from "../memory.ts";
 import { MD5_SLOT_BYTES, MD5_SLOTS, PARENT_OWNER, takeSlots } from "./md5_memory.ts";
+import { InlineMd5, type Md5State, type ResumedMd5 } from "./md5_state.ts";
 import { RingMd5 } from "./ring_md5.ts";
 
 // A body gets the first of these rings that is free and shorter than the body, or else one
@@ -21,6 +22,8 @@ export interface BodyMd5 extends Disposable {
   readonly ring?: Uint8Array;
   /** Adds a chunk. The caller may reuse the chunk once the promise resolves. */
   take(chunk: Uint8Array): Promise<void>;
+  /** See `ResumedMd5.saveWords`. A body that is hashed inline has no such method. */
+  saveWords?(): Promise<string>;
   /** Ends the body, and returns the hash in hex. */
   digest(): Promise<string>;
 }
@@ -36,7 +39,24 @@ export function openBodyMd5(
   sizeHint: number | undefined,
   owner: number = PARENT_OWNER,
 ): BodyMd5 {
-  if (memory === undefined) return openInlineMd5();
+  return (memory && takeRing(memory, sizeHint, owner)) ?? openInlineMd5();
+}
+
+/** Works like `openBodyMd5` on the MD5 worker's parent thread, but continues from `state`. */
+export function resumeMd5(
+  memory: SharedArrayBuffer | undefined,
+  sizeHint: number | undefined,
+  state: Md5State,
+): ResumedMd5 {
+  return (memory && takeRing(memory, sizeHint, PARENT_OWNER, state)) ?? new InlineMd5(state);
+}
+
+function takeRing(
+  memory: SharedArrayBuffer,
+  sizeHint: number | undefined,
+  owner: number,
+  state?: Md5State,
+): RingMd5 | undefined {
   const words = new Int32Array(memory);
   const [wide, slotCount] = isMemoryTight()
     ? [TIGHT_WIDE_RINGS, MD5_TIGHT_SLOTS]
@@ -45,10 +65,10 @@ export function openBodyMd5(
   for (const { slots, countMax } of [...fitting, { slots: 1, countMax: slotCount }]) {
     // The lowest free slots are taken, so that as little memory as possible becomes resident.
     for (let first = 0; first < slots * countMax; first += slots) {
-      if (takeSlots(words, first, slots, owner)) return new RingMd5(words, first, slots);
+      if (takeSlots(words, first, slots, owner)) return new RingMd5(words, first, slots, state);
     }
   }
-  return openInlineMd5();
+  return undefined;
 }
 
 function openInlineMd5(): BodyMd5 {

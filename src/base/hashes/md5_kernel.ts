@@ -77,10 +77,19 @@ interface Group {
 /** Builds the kernels for a shared memory of `pages` pages, widest first. */
 export function md5Kernels(pages: number, selection: "all" | "few" = "all"): Md5Kernel[] {
   const shapes = selection === "all" ? SHAPES : FEW_SHAPES;
-  return shapes.map(([ops, groupCount]) => buildKernel(pages, ops, groupCount));
+  return shapes.map(([ops, groupCount]) => buildKernel({ pages, isShared: true }, ops, groupCount));
 }
 
-function buildKernel(pages: number, ops: Group["ops"], groupCount: number): Md5Kernel {
+/** Builds the module of the kernel with one lane, for a private memory of `pages` pages. */
+export function scalarMd5Kernel(pages: number): Md5Kernel["module"] {
+  return buildKernel({ pages, isShared: false }, i32, 1).module;
+}
+
+function buildKernel(
+  memory: Parameters<typeof encodeModule>[1],
+  ops: Group["ops"],
+  groupCount: number,
+): Md5Kernel {
   const width = ops === v128 ? 4 : 1;
   const lanes = width * groupCount;
   const parameters = ADDRESSES + lanes;
@@ -100,7 +109,6 @@ function buildKernel(pages: number, ops: Group["ops"], groupCount: number): Md5K
   const locals = { count: 4 * groupCount + TEMPORARIES, type: ops.type };
   const words = Uint32Array.from({ length: 4 * STEPS }, (_, index) => constantOf(index >> 2));
   const constants = { at: CONSTANTS, bytes: new Uint8Array(words.buffer) };
-  const memory = { pages, isShared: true };
   return { lanes, module: encodeModule({ parameters, locals, body }, memory, [constants]) };
 }
 

@@ -9,25 +9,31 @@ import {
   slotWords,
   wakeWorker,
 } from "./md5_memory.ts";
-
-const BLOCK_BYTES = 64;
-const INITIAL_STATE = [0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476];
+import {
+  INITIAL_MD5,
+  MD5_BLOCK_BYTES,
+  md5PaddingOf,
+  type Md5State,
+  type ResumedMd5,
+} from "./md5_state.ts";
 
 /**
  * Implements `BodyMd5`. The worker is woken only when the ring is three quarters full, and then has
  * to reduce it only to one half. The backlog lets it hash several bodies together even if their
  * chunks alternate. `take` and `digest` throw if the worker has stopped.
  */
-export class RingMd5 implements Disposable {
+export class RingMd5 implements ResumedMd5 {
   readonly ring: Uint8Array;
   readonly #words: Int32Array;
   readonly #control: Int32Array;
   readonly #release: () => void;
+  /** The number of bytes that had been hashed before this ring. */
+  readonly #resumedSize: number;
   #size = 0;
   #isDisposed = false;
 
   /** Takes ownership of `count` slots, which the caller has taken. */
-  constructor(words: Int32Array, first: number, count: number) {
+  constructor(words: Int32Array, first: number, count: number, state: Md5State = INITIAL_MD5) {
     const start = slotAddress(first);
     const end = slotAddress(first + count);
     this.ring = new Uint8Array(words.buffer, start, end - start);
@@ -36,7 +42,8 @@ export class RingMd5 implements Disposable {
     const control = this.#control = slotWords(words, first);
     control[SLOT_WORDS.start] = control[SLOT_WORDS.cursor] = start;
     control[SLOT_WORDS.end] = end;
-    control.set(INITIAL_STATE, SLOT_WORDS.state);
+    control.set(new Int32Array(Uint8Array.fromHex(state.words).buffer), SLOT_WORDS.state);
+    this.#resumedSize = state.size;
     Atomics.store(control, SLOT_WORDS.target, this.ring.length / 2);
   }
 
@@ -44,14 +51,14 @@ export class RingMd5 implements Disposable {
     const { ring } = this;
     for (let rest = chunk; rest.length > 0;) {
       const at = this.#size % ring.length;
-      const partial = at % BLOCK_BYTES;
+      const partial = at % MD5_BLOCK_BYTES;
       const count = Math.min(rest.length, ring.length - at, ring.length / 4);
       if (loadPending(this.#words, this.#control) + partial + count > ring.length) {
         await drainTo(this.#words, this.#control, ring.length / 2);
       }
       copyToShared(rest.subarray(0, count), ring, at);
       this.#size += count;
-      const whole = partial + count - (partial + count) % BLOCK_BYTES;
+      const whole = partial + count - (partial + count) % MD5_BLOCK_BYTES;
       const pending = Atomics.add(this.#control, SLOT_WORDS.pending, whole) + whole;
       if (pending >= ring.length * 3 / 4) wakeWorker(this.#words);
       rest = rest.subarray(count);
@@ -59,7 +66,11 @@ export class RingMd5 implements Disposable {
   }
 
   async digest(): Promise<string> {
-    await this.take(paddingOf(this.#size));
+    await this.take(md5PaddingOf(this.#resumedSize + this.#size));
+    return await this.saveWords();
+  }
+
+  async saveWords(): Promise<string> {
     await drainTo(this.#words, this.#control, 0);
     const state = this.#control.slice(SLOT_WORDS.state, SLOT_WORDS.state + 4);
     return new Uint8Array(state.buffer).toHex();
@@ -106,14 +117,6 @@ function loadPending(words: Int32Array, control: Int32Array): number {
   const pending = Atomics.load(control, SLOT_WORDS.pending);
   if (Atomics.load(words, MD5_WORDS.isStopped) === 0) return pending;
   throw new Error("the MD5 worker stopped during the upload");
-}
-
-/** Returns MD5's padding: a 1 bit, zeros up to the end of a block, and the length in bits. */
-function paddingOf(size: number): Uint8Array {
-  const padding = new Uint8Array(BLOCK_BYTES - (size + 8) % BLOCK_BYTES + 8);
-  padding[0] = 0x80;
-  new DataView(padding.buffer).setBigUint64(padding.length - 8, 8n * BigInt(size), true);
-  return padding;
 }
 
 const STAGE_BYTES = 16 * 1024;

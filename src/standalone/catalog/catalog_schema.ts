@@ -9,7 +9,8 @@ import { publicPolicy } from "../../store/rules/public_policy.ts";
  * - objects: the current version of each key, unless it is a delete marker. A NULL `version` is the
  *   version "null". A NULL `etag` marks a file that a directory scan found and that has not been
  *   hashed. The row describes the file as long as `size` and `mtime` match. In a served folder,
- *   a different `ctime` makes zs3 hash the file again (see file_evidence.ts).
+ *   a different `ctime` makes zs3 hash the file again (see file_evidence.ts). `growth` has the
+ *   unfinished hashes of a large or appended object (see saved_growth.ts).
  * - versions: noncurrent versions and delete markers (whose `meta` is NULL). Newer versions have
  *   greater ids.
  * - journal: the pending changes of the files (see journal.ts), at most one per key. The key ''
@@ -113,6 +114,11 @@ export const CATALOG_MIGRATIONS: readonly string[] = [
   `,
   `
   CREATE TABLE runs(id TEXT PRIMARY KEY, commits INTEGER NOT NULL) WITHOUT ROWID;
+  `,
+  // Earlier releases must refuse this version, because they would drop a journaled append.
+  `
+  ALTER TABLE objects ADD COLUMN growth TEXT;
+  ALTER TABLE missing ADD COLUMN growth TEXT;
   `,
 ];
 

@@ -47,7 +47,7 @@ const BUCKETS = tableOf<BucketRow>(
   "buckets",
   "name, created, owner, acl, cors, tags, region, policy, versioning, settings",
 );
-const OBJECTS = tableOf<WithParts<ObjectRow>>("objects", `${OBJECT_COLUMNS}, ctime, parts`);
+const OBJECTS = tableOf<WithParts<ObjectRow>>("objects", `${OBJECT_COLUMNS}, ctime, growth, parts`);
 const VERSIONS = tableOf<WithParts<VersionRow>>("versions", `${VERSION_COLUMNS}, parts`);
 const DIRECTORIES = tableOf<DirectoryRow>("directories", "bucket, prefix, path, mtime");
 const JOURNAL = tableOf<NewJournalRow>(
@@ -142,11 +142,15 @@ export class CatalogSession {
   // Current objects.
 
   findObject(bucket: string, key: string): ObjectRow | undefined {
-    const sql = `SELECT ${LISTED_COLUMNS} FROM objects WHERE bucket = ? AND key = ?`;
-    const [row] = this.#rows.tuples<ListedRow>(sql, bucket, key);
+    const sql = `SELECT ${LISTED_COLUMNS}, growth FROM objects WHERE bucket = ? AND key = ?`;
+    const [row] = this.#rows.tuples<readonly [...ListedRow, growth: string | null]>(
+      sql,
+      bucket,
+      key,
+    );
     if (row === undefined) return undefined;
-    const [, etag, size, modified, mtime, part_count, meta, version, ctime] = row;
-    return { bucket, key, etag, size, modified, mtime, part_count, meta, version, ctime };
+    const [, etag, size, modified, mtime, part_count, meta, version, ctime, growth] = row;
+    return { bucket, key, etag, size, modified, mtime, part_count, meta, version, ctime, growth };
   }
 
   /** Returns the object's parts as JSON (see object_row.ts). */
@@ -351,8 +355,9 @@ export class CatalogSession {
 
   /** Moves the object's row to the table `missing`, because its file has disappeared. */
   setObjectMissing(bucket: string, key: string, sinceMs: number): void {
+    const columns = `${OBJECT_COLUMNS}, parts, growth`;
     this.#rows.run(
-      `REPLACE INTO missing(${OBJECT_COLUMNS}, parts, since) SELECT ${OBJECT_COLUMNS}, parts, ? FROM objects ` +
+      `REPLACE INTO missing(${columns}, since) SELECT ${columns}, ? FROM objects ` +
         "WHERE bucket = ? AND key = ?",
       sinceMs,
       bucket,
@@ -381,7 +386,7 @@ export class CatalogSession {
 
   /** Restores the row that `setObjectMissing` saved, under the given version id. */
   restoreObject(bucket: string, key: string, version: string | null): void {
-    const columns = "bucket, key, etag, size, modified, mtime, part_count, meta, parts";
+    const columns = "bucket, key, etag, size, modified, mtime, part_count, meta, parts, growth";
     this.#rows.run(
       `REPLACE INTO objects(${columns}, version) SELECT ${columns}, ? FROM missing ` +
         "WHERE bucket = ? AND key = ?",
@@ -413,7 +418,7 @@ export class CatalogSession {
     );
   }
 
-  /** Returns the body of a `write` entry. */
+  /** Returns the body of a `write` or of a small `append`. */
   findJournalBody(seq: number): Uint8Array<ArrayBuffer> | undefined {
     return this.#rows.value("SELECT body FROM journal WHERE seq = ?", seq);
   }
@@ -422,9 +427,9 @@ export class CatalogSession {
   findJournal(
     bucket: string,
     key: string,
-  ): Pick<JournalRow, "seq" | "action" | "temp"> | undefined {
+  ): Pick<JournalRow, "seq" | "action" | "temp" | "baseline"> | undefined {
     return this.#rows.get(
-      "SELECT seq, action, temp FROM journal WHERE bucket = ? AND key = ?",
+      "SELECT seq, action, temp, baseline FROM journal WHERE bucket = ? AND key = ?",
       bucket,
       key,
     );
@@ -474,7 +479,7 @@ export class CatalogSession {
 
   /** Yields the objects of more than `bytes`. Each step examines at most `batch` rows. */
   *listLarger(bucket: string, bytes: number, batch: number): Generator<ObjectRow[]> {
-    const sql = `SELECT ${OBJECT_COLUMNS} FROM objects ` +
+    const sql = `SELECT ${OBJECT_COLUMNS}, growth FROM objects ` +
       "WHERE bucket = ? AND key > ? AND key <= ? AND size > ?";
     let after = "";
     for (const { key: last } of this.sumObjects(bucket, batch)) {

@@ -35,6 +35,17 @@ export function linkFile({ files }: FileTree, from: string, to: string, size: nu
   return files.stat(from)?.size === size && files.link(from, to);
 }
 
+/**
+ * Returns whether the key's file may be written in place. Another hard link, such as that of a
+ * snapshot, must not change with it.
+ */
+export function mayWriteInPlace(tree: FileTree, bucket: string, key: string): boolean {
+  const path = tree.findFile(bucket, key)?.path;
+  if (path === undefined) return false;
+  using file = unlessThrown(Deno.errors.PermissionDenied, () => tree.files.open(path, true));
+  return file !== undefined && tree.files.findDetails(path)?.sharedId === undefined;
+}
+
 export function renameFile({ files }: FileTree, from: string, to: string): void {
   files.rename(from, to);
 }

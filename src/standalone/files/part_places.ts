@@ -4,6 +4,7 @@
  * part that does not fit gets its own file, and the upload is then completed by copying.
  */
 
+import type { SavedGrowth } from "../catalog/saved_growth.ts";
 import { nameOf } from "../../base/disk/paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
@@ -58,6 +59,13 @@ export function partsRemoved(): S3Error {
   return new S3Error("NoSuchUpload", { message });
 }
 
+/** The facts about a received file that save a read of it. */
+export interface FileEnd {
+  readonly lastByte?: number | undefined;
+  /** The unfinished MD5 of a large file. */
+  readonly growth?: SavedGrowth | undefined;
+}
+
 /** A body that a worker has written to the destination from `FileBlobs.openPlace`. */
 export class ReceivedFile implements Body {
   /** Whether a blob has taken ownership of the file. */
@@ -67,7 +75,7 @@ export class ReceivedFile implements Body {
     readonly place: PartPlace,
     readonly mtime: number,
     readonly digest: BodyDigest,
-    readonly lastByte?: number,
+    readonly end?: FileEnd,
   ) {}
 
   /**

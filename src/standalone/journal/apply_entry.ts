@@ -29,18 +29,19 @@ export interface SentResult {
 /** See `TreeWriter.remove`. */
 type FindNeighbor = (prefix: string) => string | undefined;
 
-/** Runs `materialize` on the worker of a separate disk. */
+/** Runs `materialize` for an entry of `SentEntries`, on the worker of a separate disk if it has one. */
 export function applySentEntry(
   tree: FileTree,
   { entry, neighbor }: SentEntry,
   catalog: JournaledFiles["catalog"],
+  isSnapshot = false,
 ): SentResult {
   const { files } = tree;
   const writer = new TreeWriter(tree);
   const versions = new VersionFiles(tree);
   const notices: string[] = [];
   const onFault = (what: string): void => void notices.push(what);
-  const parts = { catalog, tree, writer, files, versions, isSnapshot: false, onFault };
+  const parts = { catalog, tree, writer, files, versions, isSnapshot, onFault };
   const change = materialize(entry, parts, () => neighbor);
   return { change, isOverruled: entry.isOverruled === true, withdrawal: entry.withdrawal, notices };
 }
@@ -95,6 +96,7 @@ function applyUnlessOverruled(
     if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
     return dropped(entry);
   }
+  if (entry.action === "append") return overruleAppend(entry, parts);
   // A failed lookup must not hide a file where conflicts are likely.
   const isHint = entry.baseline === undefined && !entry.isReplayed;
   const found = changesKeyFile(entry) ? tree.findFile(bucket, key, isHint) : undefined;
@@ -107,6 +109,13 @@ function applyUnlessOverruled(
     ? apply(entry, found, parts, neighborOf)
     : dropped(entry);
   return { ...change, touched: [...change.touched, ...saved] };
+}
+
+/** Saves the bytes of an append that `applyAppend` has declined. The file stays as it is. */
+function overruleAppend(entry: JournalEntry, parts: JournaledFiles): TreeChange {
+  entry.isOverruled = true;
+  const touched = parts.isSnapshot ? [] : saveReplacedContent(entry, { winner: "file" }, parts);
+  return { touched, made: [], trash: [] };
 }
 
 /** Returns the result for an entry that is not applied, whose temp file must be discarded. */
@@ -133,6 +142,8 @@ function apply(
       if (isLost) entry.withdrawal = "lost";
       return writer.resumeMove(bucket, key);
     }
+    case "append":
+      throw new TypeError("an append is applied asynchronously");
     case "remove":
       return writer.remove(bucket, key, neighborOf);
     case "moveVersion": {

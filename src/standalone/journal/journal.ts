@@ -27,6 +27,7 @@ import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import { MATERIALIZE_RETRY_MS } from "../files/write_faults.ts";
+import { AppendOrder } from "./append_order.ts";
 import { findBaseline, findPredecessors } from "./baseline.ts";
 import { EmptiedFolders } from "./emptied_folders.ts";
 import { JournalEntries } from "./journal_entries.ts";
@@ -55,6 +56,7 @@ export interface JournalOptions extends Omit<MaterializerOptions, "entries" | "o
 }
 
 export class Journal {
+  readonly appends: AppendOrder;
   readonly #options: JournalOptions;
   readonly #entries: JournalEntries;
   readonly #newDirectories: NewDirectories;
@@ -89,6 +91,13 @@ export class Journal {
       batches: this.#materializer.batches,
       isStrict: durability === "strict",
       rewrite: (entry) => this.#materializer.materializeNow(entry),
+    });
+    this.appends = new AppendOrder({
+      catalog,
+      entries: this.#entries,
+      settler: this.#settler,
+      isStrict: durability === "strict",
+      materializeKey: (bucket, key) => this.materializeKey(bucket, key),
     });
   }
 
@@ -176,6 +185,7 @@ export class Journal {
     const { tree } = this.#options;
     const { bucket, key } = planned;
     if (!changesKeyFile(planned)) return {};
+    if (planned.action === "append") return { predecessors: [planned.predecessor] };
     if (tree.places.folders.has(bucket)) return { baseline: findBaseline(tree, planned) };
     if (!isVersioned) return {};
     return { predecessors: findPredecessors(tree, planned, this.findPending(bucket, key)) };
@@ -201,8 +211,8 @@ export class Journal {
   }
 
   /**
-   * Waits for as much of a scheduled entry as must precede the response: its step on a separate
-   * disk, and its settling in a served folder. Throws ServiceUnavailable if the latter fails.
+   * Waits for as much of a scheduled entry as must precede the response: an append, a step on a
+   * separate disk, and its settling in a served folder. Throws ServiceUnavailable if the latter fails.
    * The caller must then check `JournalEntry.withdrawal`.
    */
   finish(entry: JournalEntry): Promise<void> | undefined {
@@ -245,7 +255,7 @@ export class Journal {
     return this.#newDirectories.record();
   }
 
-  /** Returns the body of a pending `write`. */
+  /** Returns the body of a pending `write` or small `append`. */
   bodyOf(entry: JournalEntry): Uint8Array<ArrayBuffer> {
     return bodyOf(entry, this.#options.catalog);
   }

@@ -58,7 +58,8 @@ export class JournalEntries {
       // The older temp file is retained until this entry is durable, because a power cut would
       // restore the older entry.
       entry.obsoleteTemps.push(...older.obsoleteTemps);
-      if (older.temp !== undefined && !older.isMaterialized) entry.obsoleteTemps.push(older.temp);
+      const hasTemp = !older.isMaterialized || older.action === "append";
+      if (older.temp !== undefined && hasTemp) entry.obsoleteTemps.push(older.temp);
     }
     this.#entries.set(id, entry);
     this.#count(entry, 1);

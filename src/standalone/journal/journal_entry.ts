@@ -23,12 +23,12 @@ export interface JournalEntry {
   readonly key: string;
   readonly action: JournalAction;
   /**
-   * The body of a `write`, until the entry is materialized or deferred. Use `bodyOf`, which also
-   * reads it from the catalog.
+   * The body of a `write` or a small `append`, until the entry is materialized or deferred. Use
+   * `bodyOf`, which also reads it from the catalog.
    */
   body: Uint8Array<ArrayBuffer> | undefined;
   readonly size: number;
-  /** The name of the temp file that a `move` renames. */
+  /** The name of the temp file that a `move` renames, or that a large `append` copies. */
   readonly temp: string | undefined;
   /** The mtime of the new file, or the time of a `remove`, which is 0 before 0.5.0. */
   readonly mtime: number;
@@ -36,7 +36,10 @@ export interface JournalEntry {
   readonly isReplayed: boolean;
   /** The result of `findBaseline`, in a served folder. */
   readonly baseline: string | undefined;
-  /** The result of `findPredecessors`, in a versioned bucket that is not a served folder. */
+  /**
+   * The result of `findPredecessors`, in a versioned bucket that is not a served folder. An
+   * `append` has one predecessor, whose size is the offset of the entry's bytes.
+   */
   readonly predecessors?: readonly Predecessor[] | undefined;
   /** The time of the response, after which another program's change is the later one. */
   acknowledgedMs: number | undefined;
@@ -51,14 +54,24 @@ export interface JournalEntry {
   readonly obsoleteTemps: string[];
   /** The `performance.now` time since which the key's file has been outdated. */
   behindSinceMs: number;
-  /** The path of a materialized `write`, and the promise of its fsync, which must run only once. */
-  written: { readonly path: string; syncing?: Promise<void> } | undefined;
+  /** The file of a materialized `write` or `append`, and its fsync, which must run only once. */
+  written: { readonly path: string; syncing?: Promise<void>; isSynced?: true } | undefined;
 }
+
+/** The bytes of an append, which are in the journal or in a temp file. */
+export type Tail = { readonly body: Uint8Array<ArrayBuffer> } | { readonly temp: string };
+
+export type AppendAction = Tail & {
+  readonly action: "append";
+  readonly predecessor: Predecessor;
+  readonly mtime: number;
+};
 
 /** A change to the files that a transaction requests. */
 export type FileAction =
   | { readonly action: "write"; readonly body: Uint8Array<ArrayBuffer>; readonly mtime: number }
   | { readonly action: "move"; readonly temp: string; readonly mtime: number }
+  | AppendAction
   /** For these two actions, `key` is the result of `versionPlace`. */
   | { readonly action: "moveVersion"; readonly temp: string }
   | { readonly action: "dropVersion" }
@@ -71,11 +84,16 @@ export function changesKeyFile({ key, action }: Pick<JournalRow, "key" | "action
   return key !== "" && action !== "moveVersion" && action !== "dropVersion";
 }
 
+/** Returns whether the action writes bytes to a file that must then be synced. */
+export function writesBytes({ action }: Pick<JournalRow, "action">): boolean {
+  return action === "write" || action === "append";
+}
+
 export function idOf({ bucket, key }: JournalEntry): string {
   return objectId(bucket, key);
 }
 
-/** Returns the body of a pending `write`. */
+/** Returns the body of an unsettled `write` or small `append`. */
 export function bodyOf(
   entry: JournalEntry,
   catalog: JournaledFiles["catalog"],
@@ -125,15 +143,17 @@ export function journalEntry(row: JournalRow): JournalEntry {
     isReplayed: true,
     // Release 0.5.0 stored an object, and acknowledged its entries before they had settled.
     baseline: row.baseline?.startsWith("[") ? row.baseline : undefined,
-    predecessors: row.baseline?.startsWith(PREDECESSORS)
-      ? JSON.parse(row.baseline.slice(1))
-      : undefined,
+    predecessors: parsePredecessors(row.baseline),
     acknowledgedMs: -Infinity,
     isMaterialized: false,
     obsoleteTemps: [],
     behindSinceMs: -Infinity,
     written: undefined,
   };
+}
+
+export function parsePredecessors(baseline: JournalRow["baseline"]): Predecessor[] | undefined {
+  return baseline?.startsWith(PREDECESSORS) ? JSON.parse(baseline.slice(1)) : undefined;
 }
 
 /** The components that are needed to materialize an entry. */

@@ -4,7 +4,8 @@
  * Under light load a file is materialized before the response is sent. Under heavy load only a few
  * entries are materialized until the server is idle or the journal is half full, so a version that
  * is overwritten in the meantime never becomes a file. Deferred entries are applied in batches.
- * The entries of a separate disk are never deferred, because its worker applies them.
+ * The entries of a separate disk are never deferred, because its worker applies them. Neither are
+ * appends, so that `tail -f` shows them.
  */
 
 import { TimeSlice, yieldToEventLoop } from "../../base/async/concurrency.ts";
@@ -16,7 +17,7 @@ import type { TreeChange } from "../files/tree_writer.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
 import { findNeighbor, materialize } from "./apply_entry.ts";
 import type { JournalEntries } from "./journal_entries.ts";
-import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
+import { idOf, type JournaledFiles, type JournalEntry, writesBytes } from "./journal_entry.ts";
 import { MATERIALIZE_SLICE_MS, StepBatches } from "./step_batches.ts";
 import { SentEntries } from "./sent_entries.ts";
 
@@ -131,7 +132,7 @@ export class Materializer {
     this.#waiting.delete(idOf(entry));
     if (!entry.isMaterialized) this.batches.recall(entry);
     if (!entries.isCurrent(entry) || entry.isMaterialized || this.sent.find(entry)) return;
-    if (tree.disks.isSeparate(entry.bucket)) this.sent.send(entry);
+    if (entry.action === "append" || tree.disks.isSeparate(entry.bucket)) this.sent.send(entry);
     else onAttempt(entry, this.#attempt(entry));
   }
 
@@ -166,7 +167,8 @@ export class Materializer {
    */
   #isImmediate({ bucket, action, baseline }: JournalEntry): boolean {
     if (baseline !== undefined || this.#options.tree.disks.isSeparate(bucket)) return true;
-    if (action === "makeBucket" || action === "removeBucket" || this.#isClosing) return true;
+    if (action === "makeBucket" || action === "removeBucket") return true;
+    if (action === "append" || this.#isClosing) return true;
     return this.#waiting.size === 1 && this.#immediateBudget.take(this.#scheduledAtMs);
   }
 
@@ -217,7 +219,7 @@ export class Materializer {
     entries.markMaterialized(entry);
     faults.noteSuccess(entry.bucket, entry.key);
     if (entry.action === "removeBucket") faults.forget(entry.bucket);
-    const path = entry.action === "write" ? change.file : undefined;
+    const path = writesBytes(entry) ? change.file : undefined;
     entry.written = path === undefined ? undefined : { path };
     if (entry.isOverruled || entry.withdrawal) this.#noteEdit(entry);
   }

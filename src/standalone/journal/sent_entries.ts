@@ -1,11 +1,13 @@
 /**
- * Applies the entries of separate disks on their workers. An entry stays pending until its reply
- * has arrived, and the steps of one disk run in the order of their commits.
+ * Applies the entries that take asynchronous calls: all appends, and the entries of separate disks,
+ * which run on their workers in the order of their commits. An entry stays pending until its step
+ * has ended.
  */
 
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Disk } from "../../base/disk/disk.ts";
 import { STALLED_MS } from "../../base/disk/disk_channel.ts";
+import { applyAppend } from "./apply_append.ts";
 import { applySentEntry, findNeighbor, type SentResult } from "./apply_entry.ts";
 import type { JournalEntries } from "./journal_entries.ts";
 import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
@@ -63,7 +65,16 @@ export class SentEntries {
     );
     using _turn = await queue.acquire(1);
     if (!entries.isCurrent(entry)) return;
-    const body = action === "write" ? new Uint8Array(bodyOf(entry, catalog)) : undefined;
+    if (action === "append") {
+      const isCurrent = () => entries.isCurrent(entry);
+      const result = await applyAppend(entry, this.#options, isCurrent)
+        .finally(() => entry.body = undefined);
+      if (result !== undefined) return onResult(entry, result);
+      if (!isCurrent()) return;
+    }
+    const body = entry.size > 0 || action === "write"
+      ? new Uint8Array(bodyOf(entry, catalog))
+      : undefined;
     const prefix = folderPrefixOf(key);
     const neighbor = action === "remove" && prefix
       ? findNeighbor(catalog, entry, prefix)
@@ -73,6 +84,9 @@ export class SentEntries {
       neighbor,
     };
     entry.body = undefined;
-    onResult(entry, await tree.disks.call(bucket, applySentEntry.name, sent));
+    const result = tree.disks.isSeparate(bucket)
+      ? await tree.disks.call<SentResult>(bucket, applySentEntry.name, sent)
+      : applySentEntry(tree, sent, catalog, this.#options.isSnapshot);
+    onResult(entry, result);
   }
 }

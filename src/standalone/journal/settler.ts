@@ -6,7 +6,13 @@ import { isDeep } from "../../base/disk/paths.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { JournalEntries } from "./journal_entries.ts";
-import { fileUnchanged, idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
+import {
+  fileUnchanged,
+  idOf,
+  type JournaledFiles,
+  type JournalEntry,
+  writesBytes,
+} from "./journal_entry.ts";
 import type { NewDirectories } from "./new_directories.ts";
 import type { StepBatches } from "./step_batches.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
@@ -117,25 +123,28 @@ export class Settler {
   }
 
   /**
-   * Syncs the file of a `write`. The file of a `move` was synced before its commit. After a failed
+   * Syncs the file of a `write` or an `append`. The file of a `move` was synced before its commit. After a failed
    * fsync the kernel may drop the pages and let a second fsync succeed, so the file is rewritten
    * from the journal instead.
    */
   async syncWritten(entry: JournalEntry): Promise<void> {
     const { entries, files } = this.#options;
-    if (entry.action !== "write" || !entries.isCurrent(entry)) return;
+    if (!writesBytes(entry) || !entries.isCurrent(entry)) return;
     if (!entry.isMaterialized) throw fileUnchanged("The object's file could not be synced.");
     const { written } = entry;
     if (written === undefined) return;
     await (written.syncing ??= this.#rewriteOnFailure(entry, files.sync(written.path)));
+    written.isSynced = true;
   }
 
   #rewriteOnFailure(entry: JournalEntry, syncing: Promise<void>): Promise<void> {
     const { entries, rewrite } = this.#options;
     return syncing.catch((error) => {
-      if (entries.isCurrent(entry)) {
-        entries.markPending(entry);
-        rewrite(entry);
+      // A newer append writes to the same file, and may have taken over the bytes of this entry.
+      const current = entries.find(entry.bucket, entry.key);
+      if (current === entry || (current?.action === "append" && current.isMaterialized)) {
+        entries.markPending(current);
+        rewrite(current);
       }
       throw error;
     });
@@ -175,7 +184,7 @@ export class Settler {
   }
 
   async #settle(batch: readonly Materialized[]): Promise<void> {
-    const { catalog, entries, newDirectories, isStrict, onFault } = this.#options;
+    const { catalog, entries, newDirectories, isStrict, onFault, tree } = this.#options;
     for (const { entry } of batch) this.#materialized.delete(idOf(entry));
     let failed = new Map<Materialized, unknown>();
     try {
@@ -189,6 +198,9 @@ export class Settler {
       });
       for (const { entry } of durable) {
         this.#unsettled.delete(idOf(entry));
+        if (entry.action === "append" && entry.temp !== undefined && entries.isCurrent(entry)) {
+          tree.temps.discardInBackground([entry.temp]);
+        }
         entries.remove(entry);
       }
     } catch (error) {
@@ -197,7 +209,7 @@ export class Settler {
     for (const [materialized, error] of failed) {
       this.#requeue(materialized);
       // A stalled disk reports its own state.
-      if (this.#options.tree.disks.of(materialized.entry.bucket).channel.isStalled) continue;
+      if (tree.disks.of(materialized.entry.bucket).channel.isStalled) continue;
       if (this.#failure === undefined) onFault("syncing files to disk", error);
       this.#failure = systemReason(error);
     }

@@ -114,7 +114,8 @@ export class StepBatches implements Disposable {
 
   #isUsual(entry: JournalEntry): boolean {
     const { bucket, temp, isReplayed } = entry;
-    return changesKeyFile(entry) && !isReplayed && !temp?.endsWith(RESTORED) &&
+    return changesKeyFile(entry) && entry.action !== "append" && !isReplayed &&
+      !temp?.endsWith(RESTORED) &&
       this.#isOnDataDisk(bucket) && this.#options.tree.isExact(bucket);
   }
 

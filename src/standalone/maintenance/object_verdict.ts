@@ -7,11 +7,12 @@ import type { ObjectRow, PartRow, VersionRow } from "../../store/rows/catalog_ro
 import { describesFile, filePartSizes, objectInfo, partInfo } from "../../store/rows/object_row.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { ObjectSnapshot } from "../catalog/object_snapshot.ts";
-import { hashFile } from "../files/file_hash.ts";
+import { hashFile, hashOpenFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { placeOfPart } from "../files/part_places.ts";
 import type { SumStore } from "../files/sums/sum_store.ts";
 import type { VersionFiles } from "../files/version_files.ts";
+import { findPendingAppend, openAppended } from "../journal/pending_append.ts";
 import { noncurrentInfo } from "../objects/object_file.ts";
 import { look } from "../../base/disk/lookups.ts";
 
@@ -47,7 +48,9 @@ const CHANGED: Verdict = {
 
 export function verifyCurrent(context: VerdictContext, snapshot: RowSnapshot): Promise<Verdict> {
   const verify = snapshot.entry?.action === "write" ? verifyJournalBody : verifyFile;
-  return orUnreadable(() => verify(context, snapshot));
+  return orUnreadable(async () =>
+    await verifyAppended(context, snapshot) ?? await verify(context, snapshot)
+  );
 }
 
 export function verifyVersion(context: VerdictContext, row: VersionRow): Promise<Verdict> {
@@ -90,11 +93,29 @@ function verifyJournalBody({ read }: VerdictContext, { row, entry, parts }: RowS
   return compare(expected, hash.digest(), "bytes in the journal");
 }
 
+/**
+ * Verifies the file together with the bytes of an unsettled append. Returns undefined if there is
+ * none, or if the file must be judged alone because another program has changed it.
+ */
+async function verifyAppended(
+  { read, tree, files, pace }: VerdictContext,
+  { row, entry }: RowSnapshot,
+): Promise<Verdict | undefined> {
+  const append = findPendingAppend(read, tree.temps, entry);
+  if (append === undefined) return undefined;
+  const expected = findContentHash(objectInfo(row, null));
+  const found = await look(() => tree.findRecorded(row.bucket, row.key, undefined));
+  if (expected === undefined || found === undefined || found.stat.size > row.size) return undefined;
+  using file = await openAppended(files, found.path, append);
+  const hash = file && await hashOpenFile(file, row.size, { pace });
+  return hash === expected ? { kind: "verified", what: "", path: found.path, hash } : undefined;
+}
+
 async function verifyFile(
   { tree, files, pace, sums }: VerdictContext,
   { row, entry, parts }: RowSnapshot,
 ): Promise<Verdict> {
-  const temp = typeof entry?.temp === "string" ? tree.temps.path(entry.temp) : undefined;
+  const temp = entry?.action === "move" && entry.temp ? tree.temps.path(entry.temp) : undefined;
   const found = await look(() => {
     const waiting = temp === undefined ? undefined : files.stat(temp);
     const found = temp !== undefined && waiting !== undefined

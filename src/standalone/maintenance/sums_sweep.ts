@@ -11,6 +11,8 @@ import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
 import { objectInfo, partInfo } from "../../store/rows/object_row.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
+import { findGrowth } from "../catalog/saved_growth.ts";
+import { wholeBytesOf } from "../files/sums/piece_sums.ts";
 import { isLiveDraft, sumsIdOf } from "../files/sums/sum_store.ts";
 import { checksDownloads, type FileStoreContext } from "../objects/file_store_context.ts";
 import { noncurrentInfo } from "../objects/object_file.ts";
@@ -23,6 +25,8 @@ const SWEEP_SHARE = 200;
 interface Item {
   readonly hash: string | undefined;
   readonly size: number;
+  /** `GrownSums.id`, if the object has been appended to. */
+  readonly grownId?: string | undefined;
   /** Whether downloads depend on the sums. */
   readonly needsSums: boolean;
   /** The file of an object. A part has none. */
@@ -103,12 +107,17 @@ export class SumsSweep {
       ends.push(...page.map(({ end }) => end));
     }, turn);
     const isUsed = new Uint8Array(ids.length);
+    /** Returns the end of the sums under the name. */
+    const markUsed = (name: string | undefined): number => {
+      const at = name === undefined ? -1 : indexOfSorted(ids, sumsIdOf(name));
+      if (at >= 0) isUsed[at] = 1;
+      return ends[at] ?? 0;
+    };
     let bytesWithoutSums = 0;
     tookMs += await forEachBatch(this.#listItems(), (items) => {
-      for (const { hash, size, needsSums } of items) {
-        const at = hash === undefined ? -1 : indexOfSorted(ids, sumsIdOf(hash));
-        if (at >= 0) isUsed[at] = 1;
-        if (needsSums && (ends[at] ?? 0) < size) bytesWithoutSums += size;
+      for (const { hash, size, grownId, needsSums } of items) {
+        const isCovered = [markUsed(hash) >= size, markUsed(grownId) >= wholeBytesOf(size)];
+        if (needsSums && !isCovered.includes(true)) bytesWithoutSums += size;
       }
     }, turn);
     const unusedIds = ids.filter((id, at) => !isUsed[at] && !isLiveDraft(id));
@@ -132,7 +141,10 @@ export class SumsSweep {
         });
       }
       for (const rows of read.listLarger(bucket, READ_WHOLE_BYTES_MAX, RESCAN_BATCH)) {
-        yield rows.map((row) => itemOf(objectInfo(row, null), row.size));
+        yield rows.map((row) => ({
+          ...itemOf(objectInfo(row, null), row.size),
+          grownId: findGrowth(row)?.sums?.id,
+        }));
       }
       for (const rows of read.allVersions(bucket, RESCAN_BATCH)) {
         yield rows.flatMap((row) => {

@@ -6,6 +6,7 @@ import { createWholeCheck, FileVerifier, requireSameStart } from "./read_verifie
 import { hashStateOf, NOT_HASHED } from "../../store/etag_hash.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "./file_reconciler.ts";
 import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
+import { FileReader } from "../files/file_reader.ts";
 import { BytesObject, FileObject } from "../files/file_object.ts";
 import { checksDownloads, type FileStoreContext } from "./file_store_context.ts";
 import { errorCodeOf, type OpenFile, openToRead } from "../../base/disk/files.ts";
@@ -15,6 +16,7 @@ import { endsWithTrailer, NEWLINE } from "../../store/encryption/trailer.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import { look } from "../../base/disk/lookups.ts";
 import { readObject } from "../files/file_steps.ts";
+import { openAppended } from "../journal/pending_append.ts";
 import { type FileBlob, pathOfBlob, type StoredBlob } from "./file_blob.ts";
 
 export class BlobReader {
@@ -106,13 +108,33 @@ export class BlobReader {
         object.size,
         () => tree.run(object.bucket, readObject, path, object),
       );
-    const bytes = await this.#access(blob, read, object, { isHashCompared: verify !== undefined });
+    const bytes = blob.kind === "file" && blob.append !== undefined
+      ? await this.readEnd(object, blob, object.size)
+      : await this.#access(blob, read, object, { isHashCompared: verify !== undefined });
     await verify?.(bytes);
     return bytes;
   }
 
+  /** Reads up to `count` bytes from the end of an object, without verifying them. */
+  async readEnd(
+    object: Pick<ObjectInfo, "bucket" | "key" | "size">,
+    blob: FileBlob,
+    count: number,
+  ): Promise<Uint8Array<ArrayBuffer>> {
+    const start = Math.max(0, object.size - count);
+    if (blob.kind === "bytes") return blob.bytes.subarray(start);
+    using file = await this.openFile(blob, object);
+    const bytes = new Uint8Array(object.size - start);
+    const disk = this.#context.tree.disks.of(object.bucket);
+    await new FileReader(file, disk, object.size).fill(bytes, start, true);
+    return bytes;
+  }
+
   async openFile(blob: StoredBlob, target?: KeyAddress): Promise<OpenFile> {
-    const open = (path: string) => openToRead(this.#context.files, path);
+    const { files } = this.#context;
+    const append = blob.kind === "file" ? blob.append : undefined;
+    const open = (path: string) =>
+      append === undefined ? openToRead(files, path) : openAppended(files, path, append);
     return await this.#access(blob, open, target, { release: (file) => file.close() });
   }
 

@@ -2,6 +2,7 @@
 
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
+import type { SavedGrowth } from "../catalog/saved_growth.ts";
 import type { PartName } from "../files/part_files.ts";
 import type { PartPlace } from "../files/part_places.ts";
 import type { Content } from "../files/sums/sum_store.ts";
@@ -9,7 +10,12 @@ import type { TempFiles } from "../files/temp_files.ts";
 import type { ObjectFile } from "./object_file.ts";
 
 export type FileBlob =
-  | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer>; readonly hot?: HotObject }
+  | {
+    readonly kind: "bytes";
+    readonly bytes: Uint8Array<ArrayBuffer>;
+    readonly hot?: HotObject;
+    readonly growth?: BlobGrowth | undefined;
+  }
   | ObjectFile
   /** A temp file, with the mtime that the key's file will have. */
   | {
@@ -20,8 +26,17 @@ export type FileBlob =
     readonly lastByte?: number | undefined;
     /** The parts of which the file was joined. */
     readonly parts?: readonly Content[] | undefined;
+    readonly growth?: BlobGrowth | undefined;
   }
   | PartBlob;
+
+/** The state with which a later append continues the object that a new blob becomes. */
+export interface BlobGrowth extends SavedGrowth {
+  /** Whether the blob has only the new bytes, which the journal adds to the key's file. */
+  readonly isTail?: boolean;
+  /** Stores the piece sums, once the object has been committed. */
+  readonly saveSums?: () => void;
+}
 
 export type StoredBlob = Exclude<FileBlob, { kind: "bytes" }>;
 

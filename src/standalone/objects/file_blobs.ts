@@ -40,6 +40,7 @@ import type {
 import { inheritAccess } from "../files/folder_access.ts";
 import { findAccessOfCopy } from "../files/private_folders.ts";
 import {
+  type FileEnd,
   findJoined,
   type PartPlace,
   partsRemoved,
@@ -63,6 +64,7 @@ import {
 } from "../files/file_steps.ts";
 import { checkPathLength } from "../files/new_paths.ts";
 import { type FileBlob, type PartBlob, pathOfBlob } from "./file_blob.ts";
+import { FileAppender } from "./file_appender.ts";
 import { BlobReader } from "./blob_reader.ts";
 
 /** The destination of a body that a worker receives. */
@@ -74,22 +76,23 @@ export interface BodyPlace {
   readonly md5Memory?: SharedArrayBuffer | undefined;
   /** The id under which the worker takes slots of that memory. */
   readonly md5Owner?: number;
-  /** The last byte of the body, once the worker has received it. */
-  readonly lastByte?: number | undefined;
+  /** The facts about the body, once the worker has received it. */
+  readonly end?: FileEnd | undefined;
 }
 
 /** Converts a received file to a blob. */
 export function receivedBlob(
   { bucket, part }: BlobTarget,
-  { place, mtime, digest, lastByte }: ReceivedFile,
+  { place, mtime, digest, end }: ReceivedFile,
 ): { blob: FileBlob; digest: BodyDigest } {
   const { temp } = place;
-  if (part === undefined) return { blob: { kind: "temp", temp, mtime, lastByte }, digest };
+  if (part === undefined) return { blob: { kind: "temp", temp, mtime, ...end }, digest };
   const row = { number: part.number, size: digest.size, temp };
   return { blob: { kind: "part", row, held: { name: { bucket, ...part }, place } }, digest };
 }
 
 export class FileBlobs implements Blobs<FileBlob> {
+  readonly appender: FileAppender;
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
   readonly #reader: BlobReader;
@@ -103,6 +106,11 @@ export class FileBlobs implements Blobs<FileBlob> {
     this.#context = context;
     this.#buckets = new FileBuckets(context);
     this.#reader = new BlobReader(context);
+    this.appender = new FileAppender(context, {
+      reader: this.#reader,
+      write: (target, body) => this.write(target, body),
+      requireRoom: (bucket, bytes) => this.#requireRoom(bucket, bytes),
+    });
   }
 
   async write(target: BlobTarget, body: Body): Promise<{ blob: FileBlob; digest: BodyDigest }> {
@@ -116,7 +124,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       .catch(this.#noteFailure);
     const blob: FileBlob = received.kind === "bytes"
       ? received
-      : { kind: "temp", temp: received.temp, mtime: options.mtime, lastByte: received.lastByte };
+      : { kind: "temp", temp: received.temp, mtime: options.mtime, ...received.end };
     return { blob, digest: received.digest };
   }
 

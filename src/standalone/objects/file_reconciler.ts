@@ -55,6 +55,7 @@ import {
   plainRow,
   replacesLink,
 } from "./file_facts.ts";
+import { offsetOf, type PendingAppend } from "../journal/pending_append.ts";
 import { look } from "../../base/disk/lookups.ts";
 
 /**
@@ -68,8 +69,13 @@ export type Located =
   | { readonly kind: "absent" }
   /** The data is in memory, from the journal or from the cache. */
   | Present & { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer> }
-  /** The data is in the file at the absolute `path`. */
-  | Present & { readonly kind: "file"; readonly path: string; readonly stat?: FileStat }
+  /** The data is in the file at the absolute `path`, except for the bytes of `append`. */
+  | Present & {
+    readonly kind: "file";
+    readonly path: string;
+    readonly stat?: FileStat;
+    readonly append?: PendingAppend;
+  }
   /** The file does not match its catalog row. */
   | { readonly kind: "stale" };
 
@@ -150,7 +156,10 @@ export class FileReconciler implements Disposable {
     let found: FoundFile | undefined;
     try {
       // A move that failed halfway may already have renamed the temp file.
-      if (temp && hot && this.#context.files.stat(temp)) return { kind: "file", hot, path: temp };
+      const isMoving = pending?.action === "move" && temp !== undefined;
+      if (isMoving && hot && this.#context.files.stat(temp)) {
+        return { kind: "file", hot, path: temp };
+      }
       found = hot === undefined
         ? tree.findUnrecorded(bucket, key)
         : tree.findRecorded(bucket, key, hot.path);
@@ -159,6 +168,10 @@ export class FileReconciler implements Disposable {
     }
     if (found === undefined) return hot === undefined ? ABSENT : STALE;
     if (hot === undefined) return STALE;
+    if (pending?.action === "append") {
+      const append = { offset: offsetOf(pending), tail: temp ?? journal.bodyOf(pending) };
+      return catalog.read.isCurrent(hot) ? { kind: "file", hot, path: found.path, append } : STALE;
+    }
     const { row, bytes } = hot;
     if (bytes === undefined && !this.#context.folders.holds(bucket, found.stat)) return STALE;
     if (row.etag === null || hot.isSuspect || replacesLink(row, found)) return STALE;

@@ -15,6 +15,8 @@ import {
 } from "../../store/rows/object_row.ts";
 import { isJustChanged, isUnchangedOrGrown, msUntilNextMtime } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
+import { findGrowth } from "../catalog/saved_growth.ts";
+import type { PendingAppend } from "../journal/pending_append.ts";
 import type { Content } from "../files/sums/sum_store.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -35,6 +37,8 @@ export interface ObjectFile {
   readonly stat?: FileStat;
   /** Whether the file was longer than the object when it was opened. */
   hasGrown?: boolean;
+  /** The object's last bytes, which the file may still lack. */
+  readonly append?: PendingAppend | undefined;
   readonly hot?: HotObject;
   readonly noncurrent?: VersionRow;
 }
@@ -59,7 +63,7 @@ export function findHashedFile(blob: ObjectFile): HashedFile | undefined {
   const info = infoOf(blob);
   const hash = info && findContentHash(info);
   if (row === undefined || info === undefined || hash === undefined) return undefined;
-  return { blob, info, content: { hash, size: row.size } };
+  return { blob, info, content: { hash, size: row.size, grown: findGrowth(row)?.sums } };
 }
 
 /** Returns the identity of a noncurrent version, or undefined for a delete marker. */

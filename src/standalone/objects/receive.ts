@@ -5,6 +5,7 @@
 
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
+import type { FileEnd } from "../files/part_places.ts";
 import type { SumRecorder, SumStore } from "../files/sums/sum_store.ts";
 import { Spool, type SpoolOptions } from "./spool.ts";
 import { forEachChunk, hashBytes, HashedBody, HashedChunks } from "../../store/hashed_body.ts";
@@ -14,7 +15,7 @@ export type Received =
   & { readonly digest: BodyDigest }
   & (
     | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer> }
-    | { readonly kind: "temp"; readonly temp: string; readonly lastByte: number | undefined }
+    | { readonly kind: "temp"; readonly temp: string; readonly end: FileEnd }
   );
 
 export interface ReceiveOptions extends SpoolOptions {

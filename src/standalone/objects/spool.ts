@@ -5,7 +5,7 @@ import { S3Error } from "../../base/errors.ts";
 import { KiB, MiB } from "../../base/limits.ts";
 import type { Files, OpenFile } from "../../base/disk/files.ts";
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
-import { type PartPlace, partsRemoved, WHOLE_FILE } from "../files/part_places.ts";
+import { type FileEnd, type PartPlace, partsRemoved, WHOLE_FILE } from "../files/part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { isShortOfRoom } from "./cache_room.ts";
 import type { TempFiles } from "../files/temp_files.ts";
@@ -14,6 +14,8 @@ import { look } from "../../base/disk/lookups.ts";
 const SYNC_AHEAD_BYTES = 8 * MiB; // a large write starts an fsync after this many new bytes
 /** The write buffer of a body that has no ring in the MD5 worker. */
 const SPOOL_BUFFER_BYTES = 256 * KiB;
+/** A smaller body keeps its row short, because its first append can read it again in 2 ms. */
+const SAVED_MD5_BYTES_MIN = MiB;
 
 export interface SpoolOptions {
   readonly temps: TempFiles;
@@ -82,7 +84,7 @@ export class Spool {
   }
 
   /** Returns the name of the temp file, which the caller now owns. */
-  async end(): Promise<{ temp: string; md5: string; lastByte: number | undefined }> {
+  async end(): Promise<{ temp: string; md5: string; end: FileEnd }> {
     const { temps, isSynced, mtime } = this.#options;
     const file = await this.#opening;
     await this.#write();
@@ -92,10 +94,12 @@ export class Spool {
     if (isSynced) await allSettled([file.sync(), temps.syncFolder(this.#place.temp)]);
     await requireFile(this.#options, this.#place);
     const lastByte = this.#ring[(this.#size - 1) % this.#ring.length];
+    const words = this.#size >= SAVED_MD5_BYTES_MIN ? await this.#md5.saveWords?.() : undefined;
+    const growth = words === undefined ? undefined : { md5: words };
     const md5 = await this.#md5.digest();
     file.close();
     this.#releaseBuffers();
-    return { temp: this.#place.temp, md5, lastByte };
+    return { temp: this.#place.temp, md5, end: { lastByte, growth } };
   }
 
   /** Removes the temp file, unless it is shared with other parts. */

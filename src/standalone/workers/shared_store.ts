@@ -62,7 +62,7 @@ function viewJournal(catalog: Catalog, moving: ChangedKeys): Journal {
     findPending(bucket, key) {
       if (!moving.isChanging(objectId(bucket, key))) return undefined;
       const row = catalog.read.findJournal(bucket, key);
-      return row && journalEntry({ ...row, bucket, key, size: null, mtime: 0, baseline: null });
+      return row && journalEntry({ ...row, bucket, key, size: null, mtime: 0 });
     },
     // The body is missing if the entry has just settled or been superseded.
     bodyOf: ({ seq }) => catalog.read.findJournalBody(seq) ?? needMainThread(),

@@ -55,7 +55,7 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
     const use = (body: api.Body) =>
       commit({ body, sizeHint: digest.size, finalize: () => finalized });
     if (body instanceof Uint8Array) return await use(new HashedBody(body, digest));
-    const received = new ReceivedFile(body.place, body.mtime, digest, body.lastByte);
+    const received = new ReceivedFile(body.place, body.mtime, digest, body.end);
     try {
       return await use(received);
     } catch (error) {

@@ -90,8 +90,8 @@ function createReceiver(
         makeRoom,
         sums: verifiesReads ? sums : undefined,
       });
-      const lastByte = received.kind === "temp" ? received.lastByte : undefined;
-      return { body: { ...at, lastByte }, digest: received.digest };
+      const end = received.kind === "temp" ? received.end : undefined;
+      return { body: { ...at, end }, digest: received.digest };
     } catch (error) {
       await writer.closePlace(target, at);
       throw error;

@@ -29,6 +29,8 @@ export interface ObjectRow extends KeyAddress {
    * negative value counts the writes by other programs that were observed since then.
    */
   readonly ctime?: number | null | undefined;
+  /** The unfinished hashes that an append continues, as JSON. They are derived data. */
+  readonly growth?: string | null | undefined;
   readonly part_count: number | null;
   /** The metadata as JSON. See `encodeMeta` in object_row.ts. */
   readonly meta: string;
@@ -52,11 +54,13 @@ export interface VersionRow extends Omit<ObjectRow, "meta" | "version"> {
 
 /**
  * A pending file operation. The body of a "write" is in the journal entry, and the body of a "move"
- * or "moveVersion" is in the file `.tmp/<temp>`. The other actions have no body.
+ * or "moveVersion" is in the file `.tmp/<temp>`. An "append" has its bytes in either place. The
+ * other actions have no body.
  */
 export type JournalAction =
   | "write"
   | "move"
+  | "append"
   | "remove"
   | "moveVersion"
   | "dropVersion"

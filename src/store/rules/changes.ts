@@ -330,7 +330,7 @@ function objectOf(version: Version | undefined): api.ObjectInfo | undefined {
   return version?.kind === "object" ? version.info : undefined;
 }
 
-function isSameObject(a: api.ObjectInfo, b: api.ObjectInfo): boolean {
+export function isSameObject(a: api.ObjectInfo, b: api.ObjectInfo): boolean {
   return a.versionId === b.versionId && a.etag === b.etag && a.modifiedMs === b.modifiedMs &&
     a.size === b.size;
 }

@@ -14,6 +14,7 @@ import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 export const USER_METADATA_PREFIX = "x-amz-meta-";
 export const REDIRECT_HEADER = "x-amz-website-redirect-location";
+export const WRITE_OFFSET_HEADER = "x-amz-write-offset-bytes";
 const DEFAULT_CONTENT_TYPE = "binary/octet-stream";
 
 /**
@@ -30,7 +31,6 @@ const STORED_HEADERS = [
 
 /** Headers that request guarantees that zs3 does not provide. They are rejected, not ignored. */
 const REFUSED: readonly (readonly [name: string, exceptValue?: string])[] = [
-  ["x-amz-write-offset-bytes"],
   ["x-amz-object-lock-event-hold", "OFF"],
   ["x-amz-object-lock-event-hold-duration-days"],
   ["x-amz-object-lock-event-hold-duration-years"],
@@ -80,6 +80,12 @@ export function readTags(headers: HeaderMap): Tags {
 
 /** Throws NotImplemented for the first header that requests an unsupported feature. */
 export function refuseUnsupported(headers: HeaderMap): void {
+  if (headers.has(WRITE_OFFSET_HEADER)) {
+    throw notImplemented(
+      `Only a PutObject of a single object can append with ${WRITE_OFFSET_HEADER}.`,
+      { Header: WRITE_OFFSET_HEADER },
+    );
+  }
   for (const [name, exceptValue] of REFUSED) {
     const value = headers.get(name);
     if (value === undefined || value === exceptValue) continue;

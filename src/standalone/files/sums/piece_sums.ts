@@ -38,6 +38,29 @@ export class RunBuilder {
     this.#onRun = onRun;
   }
 
+  /** The sum of the bytes after the last whole piece. */
+  get lastSum(): number {
+    return this.#sum;
+  }
+
+  /** Continues after a run that starts on a piece boundary, as if its bytes had been given. */
+  resume({ start, end, sums }: Run): void {
+    if (this.#sums.length === 0) this.#start = start;
+    const view = new DataView(sums.buffer, sums.byteOffset, sums.length);
+    for (let at = start, index = 0; at < end; at += PIECE_BYTES, index += SUM_BYTES) {
+      this.#sum = index + SUM_BYTES <= sums.length ? view.getUint32(index) : 0;
+      this.#size = Math.min(end, at + PIECE_BYTES);
+      if (this.#size % PIECE_BYTES === 0) this.#endPiece();
+      if (this.#sums.length === RUN_PIECES) this.#endRun();
+    }
+  }
+
+  /** Works like `end`, but leaves out a last piece that is short. */
+  endWhole(): void {
+    this.#size = wholeBytesOf(this.#size);
+    this.end();
+  }
+
   update(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length;) {
       const piece = bytes.subarray(at, at + PIECE_BYTES - this.#size % PIECE_BYTES);
@@ -69,6 +92,17 @@ export class RunBuilder {
     this.#sums = [];
     this.#start = this.#size;
   }
+}
+
+/** Returns the end of the last whole piece. */
+export function wholeBytesOf(size: number): number {
+  return size - size % PIECE_BYTES;
+}
+
+/** Returns the run of the short piece at the end of `size` bytes. */
+export function lastPieceOf(size: number, sum: number): Run {
+  const sums = Uint8Array.of(sum >>> 24, sum >>> 16, sum >>> 8, sum);
+  return { start: wholeBytesOf(size), end: size, sums };
 }
 
 /** Returns the pieces of the run that overlap `span`, which must start inside the run. */

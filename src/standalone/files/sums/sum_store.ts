@@ -7,7 +7,8 @@ import { LRUCache } from "lru-cache";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { KiB, MiB } from "../../../base/limits.ts";
 import { scaleToBudget } from "../../../base/memory.ts";
-import { type Run, RunBuilder } from "./piece_sums.ts";
+import type { GrownSums } from "../../catalog/saved_growth.ts";
+import { lastPieceOf, type Run, RunBuilder, wholeBytesOf } from "./piece_sums.ts";
 import type { SumTable } from "./sum_table.ts";
 
 /** The runs that are saved or changed at a time. They describe 1 GiB. */
@@ -23,6 +24,8 @@ const DRAFT_IDS_PER_MS = 1000;
 export interface Content {
   readonly hash: string;
   readonly size: number;
+  /** The sums that appends have left, which are not stored by the hash. */
+  readonly grown?: GrownSums | undefined;
 }
 
 /** Computes the sums of bytes whose hash is known only at their end. */
@@ -81,7 +84,28 @@ export class SumStore implements Disposable {
   }
 
   /** Returns the run that contains the offset. It may be wrong, but lies within the content. */
-  find({ hash, size }: Content, offset: number): Run | undefined {
+  find(content: Content, offset: number): Run | undefined {
+    // Sums that were learned from the whole file replace wrong ones that appends have left.
+    return this.findByHash(content, offset) ?? this.findGrown(content, offset);
+  }
+
+  /** Works like `find`, but only for the sums that appends have left. */
+  findGrown({ size, grown }: Content, offset: number): Run | undefined {
+    if (grown === undefined || offset >= size) return undefined;
+    const whole = wholeBytesOf(size);
+    if (offset >= whole) return lastPieceOf(size, grown.lastSum);
+    const [run] = this.#table?.list(sumsIdOf(grown.id), offset, 1) ?? [];
+    // A later append may have extended the run.
+    return run && run.start <= offset ? { ...run, end: Math.min(run.end, whole) } : undefined;
+  }
+
+  /** Stores consecutive runs of whole pieces under `GrownSums.id`. */
+  saveGrown(id: string, runs: readonly Run[]): void {
+    this.#write(sumsIdOf(id), runs);
+  }
+
+  /** Works like `find`, but ignores the sums that appends have left. */
+  findByHash({ hash, size }: Content, offset: number): Run | undefined {
     const id = sumsIdOf(hash);
     const contains = ({ start, end }: Run) => start <= offset && offset < end && end <= size;
     const unsaved = this.#unsaved.get(id);
