@@ -74,8 +74,8 @@ const REFUSED: readonly [
   ["PUT /bkt/a?f3a9c", {}, ["PutObject", "bkt/a", 501]],
   [
     "PUT /bkt/a",
-    { "x-amz-write-offset-bytes": "1" },
-    ["PutObject", "bkt/a", 501, "x-amz-write-offset-bytes"],
+    { "x-amz-object-lock-event-hold": "ON" },
+    ["PutObject", "bkt/a", 501, "x-amz-object-lock-event-hold"],
   ],
   ["PATCH /bkt/a", {}, [undefined, "bkt/a", 405]],
   ["POST /bkt?acl", {}, [undefined, "bkt", 405, "acl"]],

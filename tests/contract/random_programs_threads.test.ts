@@ -7,5 +7,6 @@ randomProgramsTest("a server with four threads", {
   file: import.meta.url,
   engine: "standalone",
   threads: [4],
-  seeds: [1, 6, 13, 14, 827365341],
+  // Seed 133 appends to a bucket that has a copy.
+  seeds: [1, 6, 13, 14, 133, 827365341],
 });

@@ -11,9 +11,10 @@ import { assert, assertEquals } from "@std/assert";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import type { ObjectMeta, ObjectStore } from "../../src/store/object_store.ts";
-import { md5Of, pattern, readBytes } from "../contract/object_store/support.ts";
+import { joined, md5Of, pattern, readBytes } from "../contract/object_store/support.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { otherDisk, type OtherSystem } from "../support/disks/other_disk.ts";
+import { append } from "../support/stores/append.ts";
 import { type FaultMode, FaultyDisk } from "./faulty.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../src/store/hashed_body.ts";
 
@@ -22,7 +23,7 @@ const SMALL = pattern(1000, 1);
 const LARGE = pattern(INLINE_BODY_BYTES_MAX + 1000, 2);
 
 /**
- * The expected data by key. Each object's metadata identifies its data. `a#1` is the version of `a`
+ * The expected data by key. Each object's metadata identifies its first bytes. `a#1` is the version of `a`
  * that precedes the current object or delete marker.
  */
 type Contents = Readonly<Record<string, Uint8Array>>;
@@ -32,6 +33,8 @@ interface Scenario {
   readonly before: Contents;
   readonly after: Contents;
   readonly run: (store: ObjectStore) => Promise<unknown>;
+  /** Runs before the first fault, and leaves its entries in the journal. */
+  readonly start?: (store: ObjectStore) => Promise<unknown>;
   /** The file system to emulate. The default is Linux. */
   readonly system?: OtherSystem;
   /** Whether versioning is enabled on the bucket. */
@@ -72,6 +75,10 @@ const SCENARIOS: readonly Scenario[] = [
     after: { a: LARGE },
     run: (store) => upload(store, "a", LARGE),
   },
+  appendTo("a large append follows a settled object", SMALL, LARGE),
+  appendTo("a small append follows an unsettled upload", SMALL, SMALL, SMALL.length),
+  appendTo("a small append follows an unsettled append", SMALL, SMALL, 500),
+  appendTo("a large append follows an unsettled append", LARGE, LARGE, 500),
   {
     ...put("another key has the name in small letters", { "dir/a": SMALL }, "Dir/A", LARGE),
     system: "apfs",
@@ -124,7 +131,7 @@ const VERSIONED: readonly Scenario[] = [
 
 /** Outside the soak tier, every scenario runs with a crash, but only these with a single fault. */
 const WITH_SINGLE_FAULT =
-  /object replaces a (small|large) one|directory are deleted|upload|is promoted/;
+  /object replaces a (small|large) one|directory are deleted|upload is|is promoted|small append follows an unsettled append/;
 /** The scenarios share most operations, so each one starts at another offset within this step. */
 const STEP = IS_EXHAUSTIVE ? 1 : 3;
 
@@ -148,6 +155,7 @@ async function runWithFault(scenario: Scenario, n: number, mode: FaultMode): Pro
     const files = filesOf(dataDir, scenario.system);
     const disk = new FaultyDisk(n, mode, files);
     const faulty = await openFileStore({ dataDir, durability: "strict", ...disk });
+    await scenario.start?.(faulty);
     disk.arm();
     const isDone = await succeeds(scenario.run(faulty));
     const label = `${scenario.name}, operation ${n} fails ${mode}, ${isDone ? "200" : "refused"}`;
@@ -254,8 +262,8 @@ function describe(contents: Contents): Record<string, string> {
   const keys = Object.keys(contents).sort();
   return Object.fromEntries(
     keys.map((key) => {
-      const md5 = md5Of(contents[key] ?? new Uint8Array());
-      return [key, `${md5} ${md5}`];
+      const bytes = contents[key] ?? new Uint8Array();
+      return [key, `${md5Of(bytes)} ${metaOf(bytes).user["md5"]}`];
     }),
   );
 }
@@ -304,8 +312,23 @@ function put(name: string, before: Contents, key: string, bytes: Uint8Array): Sc
   return { name, before, after, run: (store) => putObject(store, key, bytes) };
 }
 
+/** With `uploaded`, that many bytes of `head` have just been put, and the others appended. */
+function appendTo(name: string, head: Uint8Array, tail: Uint8Array, uploaded?: number): Scenario {
+  return {
+    name,
+    before: { "dir/a": head },
+    after: { "dir/a": joined([head, tail]) },
+    async start(store) {
+      if (uploaded === undefined) return;
+      await putObject(store, "dir/a", head.subarray(0, uploaded));
+      if (uploaded < head.length) await append(store, "dir/a", uploaded, head.subarray(uploaded));
+    },
+    run: (store) => append(store, "dir/a", head.length, tail),
+  };
+}
+
 function metaOf(bytes: Uint8Array): ObjectMeta {
-  return { headers: {}, user: { md5: md5Of(bytes) }, tags: {}, acl: "private" };
+  return { headers: {}, user: { md5: md5Of(bytes.subarray(0, 7)) }, tags: {}, acl: "private" };
 }
 
 async function putObject(store: ObjectStore, key: string, bytes: Uint8Array): Promise<void> {

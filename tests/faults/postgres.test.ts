@@ -34,7 +34,11 @@ Deno.test(
   async () => {
     await withSeed(import.meta.url, async (random) => {
       await using scale = await Scale.start(SERVERS);
-      const world = await scale.ask(0, (client) => World.make(client), PATIENT);
+      const world = await scale.ask(
+        0,
+        (client) => World.make(client, { isCluster: true }),
+        PATIENT,
+      );
       for (const kill of roundsToRun(4)) {
         const victim = kill % 2 === 0 ? undefined : random.below(SERVERS);
         await writeAndKill(scale, world, victim, random);
@@ -51,7 +55,7 @@ Deno.test({
 }, async () => {
   await using scale = await Scale.start(SERVERS);
   const health = `${scale.programs[0]?.url}/_zs3/health`;
-  await scale.ask(0, (client) => World.make(client));
+  await scale.ask(0, (client) => World.make(client, { isCluster: true }));
   const ask = () =>
     scale.ask(1, (client) => client.send(new HeadBucketCommand({ Bucket: BUCKET })));
   await ask();

@@ -28,6 +28,7 @@ const HANDLED_HEADERS = [
   [NEW_OBJECT, `${SSE} ${SSE}-aws-kms-key-id ${SSE}-bucket-key-enabled ${SSE}-context`],
   [`${NEW_OBJECT} ${READ} GetObjectAttributes UploadPart UploadPartCopy`, customerKey(SSE)],
   ["PutObject UploadPart", "content-length"],
+  ["PutObject", "x-amz-write-offset-bytes"],
   [
     "PutObject UploadPart CompleteMultipartUpload",
     CHECKSUM_ALGORITHMS.map((name) => `x-amz-checksum-${name.toLowerCase()}`).join(" "),
@@ -60,7 +61,6 @@ const REFUSED_HEADERS = [
   [NEW_OBJECT, "x-amz-object-lock-event-hold", "ON"],
   [NEW_OBJECT, "x-amz-object-lock-event-hold-duration-days", "1"],
   [NEW_OBJECT, "x-amz-object-lock-event-hold-duration-years", "1"],
-  ["PutObject", "x-amz-write-offset-bytes", "0"],
   ["CreateBucket", "x-amz-bucket-namespace", "account-regional"],
 ];
 

@@ -18,7 +18,6 @@ const REFUSED: readonly (readonly [method: string, target: string, header?: stri
   ["PUT", "/bucket/k", "x-minio-source-replication-check"],
   ["PUT", "/bucket/k?tagging", "x-minio-source-replication-tagging-timestamp"],
   ["POST", "/bucket/k?uploads", "x-minio-meta-color"],
-  ["PUT", "/bucket/k", "x-amz-write-offset-bytes"],
   ["GET", "/bucket?minio-inventory&id=a"],
   ["PUT", "/bucket?minio-inventory&id=a"],
   ["GET", "/bucket?qos"],

@@ -45,6 +45,8 @@ interface Upload {
 
 export type Call =
   | { do: "put"; key: string; etag: string } & Attributes & Conditions
+  /** The `etag` is that of the new bytes. */
+  | { do: "append"; key: string; offset: number; etag: string } & Attributes & Conditions
   | { do: "copy"; key: string; from: Target } & Attributes & Conditions
   | { do: "get" | "head"; range?: readonly [first: number, last: number] | undefined } & Target
   | { do: "delete"; bypass?: true | undefined } & Deletion
@@ -96,6 +98,8 @@ export interface Outcome {
 /** The bodies of one program, by their ETags. */
 export class Contents {
   readonly #known = new Map<string, { bytes: Uint8Array<ArrayBuffer>; md5: string }>();
+  readonly #extended = new Map<string, string>();
+  readonly #appends: { offset: number; tail: string }[] = [];
 
   /** Returns the ETag of a plain upload of the bytes. */
   add(bytes: Uint8Array<ArrayBuffer>): string {
@@ -113,9 +117,34 @@ export class Contents {
     return etag;
   }
 
+  /** Returns the ETag of the object `base` after the body `tail` has been appended to it. */
+  extend(base: string, tail: string): string {
+    return this.#extended.getOrInsertComputed(`${base} ${tail}`, () => {
+      const md5 = this.add(concat([this.get(base).bytes, this.get(tail).bytes]));
+      this.#known.set(`${md5}-1`, this.get(md5));
+      return `${md5}-1`;
+    });
+  }
+
+  /**
+   * Registers the results that an append can have, because another client may read one before the
+   * response arrives.
+   */
+  expectAppend(offset: number, tail: string): void {
+    this.#appends.push({ offset, tail });
+  }
+
   get(etag: string): { bytes: Uint8Array<ArrayBuffer>; md5: string } {
+    if (!this.#known.has(etag)) this.#extendAll();
     const content = this.#known.get(etag);
     if (content === undefined) throw new Error(`the program wrote nothing with the ETag ${etag}`);
     return content;
+  }
+
+  #extendAll(): void {
+    for (const { offset, tail } of this.#appends) {
+      const bases = [...this.#known].filter(([, { bytes }]) => bytes.length === offset);
+      for (const [, { md5 }] of bases) this.extend(md5, tail);
+    }
   }
 }

@@ -83,6 +83,10 @@ export class Client {
         const headers = { ...attributeHeaders(call), ...conditionHeaders(call) };
         return { method: "PUT", key, headers, body: this.#contents.get(call.etag).bytes };
       }
+      case "append": {
+        const { headers, ...put } = this.#requestOf({ ...call, do: "put" });
+        return { ...put, headers: { ...headers, "x-amz-write-offset-bytes": `${call.offset}` } };
+      }
       case "copy": {
         const headers = {
           ...attributeHeaders(call),
@@ -170,6 +174,8 @@ export class Client {
       case "put":
       case "complete":
         return { version, etag };
+      case "append":
+        return { version, etag, size: Number(header("x-amz-object-size")) };
       case "copy":
       case "copyPart": {
         const sourceVersion = this.nameOf(header("x-amz-copy-source-version-id") ?? "null");

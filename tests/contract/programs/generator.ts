@@ -41,6 +41,8 @@ const KINDS = Object.entries(WEIGHTS)
 export class Generator {
   readonly contents = new Contents();
   readonly #random: SeededRandom;
+  /** Decides when to append, so that the other calls of a seed do not depend on it. */
+  readonly #appendRandom: SeededRandom | undefined;
   readonly #features: Features;
   /** The keys that most calls address, so that concurrent calls conflict. */
   readonly #hotKeys: readonly string[];
@@ -51,7 +53,9 @@ export class Generator {
   #isVersioned: boolean;
   #count = 0;
 
-  constructor(seed: number, features: Features) {
+  /** Draws no append without `hasAppends`, so that a program also runs on earlier releases. */
+  constructor(seed: number, features: Features, hasAppends = false) {
+    this.#appendRandom = hasAppends ? new SeededRandom(seed + 1) : undefined;
     this.#random = new SeededRandom(seed);
     this.#features = features;
     this.#hotKeys = Array.from({ length: 1 + seed % 3 }, () => this.#random.pick(KEYS));
@@ -67,6 +71,8 @@ export class Generator {
 
   draw(): Call {
     this.#count++;
+    const append = this.#drawAppend();
+    if (append !== undefined) return append;
     const random = this.#random;
     const key = this.#key();
     const isCrowded = this.#versionsOf(key).length > VERSIONS_MAX && random.oneIn(2);
@@ -160,6 +166,7 @@ export class Generator {
         return;
       case "complete":
       case "put":
+      case "append":
       case "copy":
         if (call.do === "complete") this.#uploads.delete(call.upload);
         this.#versions = [
@@ -167,6 +174,22 @@ export class Generator {
           ...this.#versions.filter((it) => it.key !== call.key || it.version !== version),
         ];
     }
+  }
+
+  /** Appends often where that can succeed, mostly at the size that the key probably has. */
+  #drawAppend(): Call | undefined {
+    const random = this.#appendRandom;
+    const isPossible = !this.#isVersioned && this.#features.encryption !== "default" &&
+      this.#features.place === "data";
+    if (!random?.oneIn(isPossible ? 4 : 50)) return undefined;
+    const key = random.pick(this.#hotKeys);
+    const current = this.#versionsOf(key)[0]?.etag;
+    const size = current === undefined ? 0 : this.contents.get(current).bytes.length;
+    const offset = random.oneIn(6) ? random.pick(SIZES) : size;
+    const etag = this.contents.add(random.bytes(random.pick(SIZES)));
+    this.contents.expectAppend(offset, etag);
+    const ifMatch = random.oneIn(5) ? current : undefined;
+    return { do: "append", key, offset, etag, label: `m${this.#count}`, ifMatch };
   }
 
   #key(): string {

@@ -144,6 +144,8 @@ export function predict(world: World, state: State, step: Step, source: Source =
   switch (call.do) {
     case "put":
       return write(world, state, step, { ...attributesOf(call), etag: call.etag });
+    case "append":
+      return append(world, state, step);
     case "copy": {
       const { object } = source;
       const written = write(world, state, step, {
@@ -281,6 +283,34 @@ function write(world: World, state: State, step: Step, object: Partial<Version>)
     errors,
     tolerated: [mayExceedQuota(world, state, object.etag)],
     expected: { version, etag: object.etag },
+    next: withNewest(state, call.key, added),
+  };
+}
+
+/** Extends the current object, which keeps its attributes, or creates one at offset 0. */
+function append(world: World, state: State, step: Step): Prediction {
+  const { contents, engine, features } = world;
+  const { call } = step;
+  const { object } = lookUp(state, call);
+  const denied = denyWrite(world, call.key);
+  const isRefused = engine !== "standalone" || features.place !== "data" ||
+    state.versioning !== undefined || features.encryption === "default" || call.isEncrypted ||
+    object?.isEncrypted;
+  if (isRefused) return { errors: [denied || NOT_IMPLEMENTED] };
+  const sizeOf = (etag: string) => contents.get(etag).bytes.length;
+  const refusal = denied || checkConditions(state, call.key, call) ||
+    (object === undefined
+      ? call.offset > 0 && "NoSuchKey"
+      : call.offset !== sizeOf(object.etag) && "InvalidWriteOffset");
+  const tolerated = [mayExceedQuota(world, state, call.etag)];
+  if (refusal) return { errors: [refusal], tolerated };
+  if (object && sizeOf(call.etag) === 0) return { errors: ["InvalidArgument"], tolerated };
+  const added = object === undefined
+    ? { ...attributesOf(call), version: "null", etag: call.etag }
+    : { ...object, etag: contents.extend(object.etag, call.etag) };
+  return {
+    tolerated,
+    expected: { version: "null", etag: added.etag, size: sizeOf(added.etag) },
     next: withNewest(state, call.key, added),
   };
 }

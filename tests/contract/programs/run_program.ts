@@ -21,6 +21,7 @@ export interface ProgramPlan {
   readonly requests: number;
 }
 
+const WRITES = ["put", "append", "copy", "complete"];
 const CLIENTS = 4;
 /** The calls between two complete listings, during which no other call runs. */
 const ROUND_CALLS = 12;
@@ -35,7 +36,7 @@ function isConcurrent(seed: number): boolean {
 /** Returns the program's history. Throws if a response or an effect differs from the model. */
 export async function runProgram(deployment: Deployment, plan: ProgramPlan): Promise<Entry[]> {
   const { seed, features, engine } = plan;
-  const generator = new Generator(seed, features);
+  const generator = new Generator(seed, features, true);
   const { contents } = generator;
   const client = new Client(features, contents);
   const history: Entry[] = [];
@@ -168,7 +169,7 @@ async function checkEvents(
   history: Entry[],
 ) {
   const written = history
-    .filter(({ call, outcome }) => ["put", "copy", "complete"].includes(call.do) && !outcome.error)
+    .filter(({ call, outcome }) => WRITES.includes(call.do) && !outcome.error)
     .map(({ call, outcome }) => `${call.key} ${outcome.etag}`);
   const removed = history.flatMap(({ call, outcome }) => stepsOf(0, call, outcome))
     .filter(({ call, outcome }) => call.version !== undefined && outcome.isMarker)

@@ -23,6 +23,9 @@ const KEYS = [
   "only/one/in/here",
 ];
 
+/** The keys that only grow, until they are deleted. */
+const LOGS = ["logs/a", "logs/b", "logs/c"];
+
 /** Immutable source objects for copies. */
 const SOURCES = { "source/small": 3000, "source/large": 300 * KiB };
 
@@ -47,18 +50,21 @@ export interface Source {
 
 export class World {
   readonly keys: readonly string[] = KEYS;
+  /** The keys to append to, of which a cluster has none. */
+  readonly logs: readonly string[];
   readonly histories = new Map<string, KeyHistory>();
   readonly sources: readonly Source[];
   readonly uploads = new Map<string, Upload>();
   #versions = 0;
 
-  private constructor(sources: readonly Source[]) {
+  private constructor(sources: readonly Source[], logs: readonly string[]) {
     this.sources = sources;
-    for (const key of KEYS) this.histories.set(key, new KeyHistory(undefined));
+    this.logs = logs;
+    for (const key of [...KEYS, ...logs]) this.histories.set(key, new KeyHistory(undefined));
     for (const { key, version } of sources) this.histories.set(key, new KeyHistory(version));
   }
 
-  static async make(client: AwsClient): Promise<World> {
+  static async make(client: AwsClient, { isCluster = false } = {}): Promise<World> {
     await client.send(new CreateBucketCommand({ Bucket: BUCKET }));
     const sources = [];
     for (const [Key, size] of Object.entries(SOURCES)) {
@@ -69,7 +75,7 @@ export class World {
       );
       sources.push({ key: Key, version });
     }
-    return new World(sources);
+    return new World(sources, isCluster ? [] : LOGS);
   }
 
   history(key: string): KeyHistory {

@@ -18,6 +18,8 @@ import type { Version } from "./history.ts";
 import { BUCKET, type Part, type Upload, versionOf, type World } from "./world.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;
+const APPENDED_SIZES = [1, 100, 100, 5000, 5000, 40_000, 70_000, 600_000];
+const LOG_BYTES_MAX = 1_000_000;
 
 type Action = (writer: Writer, key: string) => Promise<void>;
 
@@ -28,6 +30,8 @@ const ACTIONS: readonly Action[] = [
   (writer, key) => writer.delete(key),
   (writer, key) => writer.copy(key),
   (writer, key) => writer.upload(key),
+  (writer, key) => writer.append(key),
+  (writer, key) => writer.append(key),
 ];
 
 export class Writer {
@@ -57,6 +61,30 @@ export class Writer {
     const acknowledge = this.#world.history(key).begin(version);
     const { ETag } = await this.#client.send(
       new PutObjectCommand({ ...at(key), Body: body, Metadata: { version: version.id } }),
+    );
+    assertEquals(ETag, `"${version.etag}"`);
+    acknowledge();
+  }
+
+  /** Extends a log that has no change in flight, or else uploads `otherKey`. */
+  async append(otherKey: string): Promise<void> {
+    const key = this.#world.logs.find((log) => this.#world.history(log).possible().length === 1);
+    if (key === undefined) return await this.put(otherKey);
+    const history = this.#world.history(key);
+    const [old] = history.possible();
+    const { id = this.#world.newVersionId(), size = 0 } = old ?? {};
+    if (size > LOG_BYTES_MAX) return await this.delete(key);
+    // A longer pattern starts with the shorter one of its seed.
+    const bytes = patternBytes(size + this.#random.pick(APPENDED_SIZES), Number(id.slice(1)));
+    const version = { ...versionOf(id, bytes), etag: md5(bytes) + (old ? "-1" : "") };
+    const acknowledge = history.begin(version);
+    const { ETag } = await this.#client.send(
+      new PutObjectCommand({
+        ...at(key),
+        Body: bytes.subarray(size),
+        WriteOffsetBytes: size,
+        Metadata: { version: id },
+      }),
     );
     assertEquals(ETag, `"${version.etag}"`);
     acknowledge();
