@@ -30,6 +30,7 @@ import {
 } from "../contract/object_store/support.ts";
 import { flipByte } from "../support/disks/flip_byte.ts";
 import { POSIX_ONLY } from "../support/platform.ts";
+import { runInProcess } from "../support/programs/run_in_process.ts";
 import { append } from "../support/stores/append.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
@@ -336,11 +337,19 @@ for (const size of [300, 200_000]) {
     },
   };
   for (const [name, cut] of Object.entries(POWER_CUTS)) {
-    Deno.test(`check, import and a start complete a file with ${name} ${size} new bytes`, async () => {
+    Deno.test(`check, backup, import and a start complete a file with ${name} ${size} new bytes`, async () => {
       await using world = await openAppended();
       const dataDir = world.crash();
       cut(`${dataDir}/${PATH}`);
       await assertChecked(dataDir);
+      const to = `${world.root}/backup`;
+      const { code, output } = await runInProcess([
+        "backup",
+        `--data-dir=${dataDir}`,
+        `--to=${to}`,
+      ]);
+      assertEquals(code, 0, output);
+      assertBytes(Deno.readFileSync(`${to}/${PATH}`), expected);
       const torn = Deno.readFileSync(`${dataDir}/${PATH}`);
       {
         await using snapshot = await openStoreSnapshot({ dataDir });

@@ -45,6 +45,7 @@ export function isPending(
   { source, files }: BackupContext,
   entry: ObjectSnapshot["entry"],
 ): boolean {
+  if (entry?.action === "append") return false; // `copyAppended` completes the file.
   if (typeof entry?.temp !== "string") return entry !== undefined;
   const path = source.tree.temps.path(entry.temp);
   return unlessUnreadable(() => files.stat(path) === undefined) !== true;

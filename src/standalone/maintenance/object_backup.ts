@@ -19,6 +19,7 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { findBackedUpTarget } from "../objects/file_facts.ts";
+import { copyAppended } from "./append_backup.ts";
 import { type BackupContext, isPending } from "./backup_context.ts";
 import { haveEqualBytes } from "./equal_bytes.ts";
 import { makeParents } from "./kept_files.ts";
@@ -90,6 +91,9 @@ export class ObjectBackup {
     const attempt = { ...snapshot, entry, bucket, key, temp, to, isCatalogUnchanged };
     const { row, parts } = attempt;
     if (row && await this.#copyFromJournal(attempt, row)) {
+      return { row, parts, temp, size: row.size };
+    }
+    if (row && await copyAppended(this.#context, snapshot, to)) {
       return { row, parts, temp, size: row.size };
     }
     if (entry?.action === "remove") return row === undefined ? "absent" : "retry";
