@@ -4,6 +4,7 @@
  */
 
 import { ACCIDENTS } from "./accidents.ts";
+import { APPENDS } from "./appends.ts";
 import { DELETIONS } from "./deletions.ts";
 import { FSYNCS } from "./fsyncs.ts";
 import { GUARDS } from "./guards.ts";
@@ -35,4 +36,5 @@ export const BREAKS: readonly Break[] = [
   ...ACCIDENTS,
   ...RECOVERY,
   ...SUMS,
+  ...APPENDS,
 ];
