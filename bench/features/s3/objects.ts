@@ -14,6 +14,7 @@ import {
   type Session,
 } from "../session.ts";
 import { atTwoSizes, formatSize, READ_SIZES, UPLOAD_SIZES } from "../sizes.ts";
+import { APPENDS } from "./appends.ts";
 import { deleteObjects, gets, storeObject, storeSmall } from "./transfers.ts";
 
 export const OBJECTS: Suite = {
@@ -129,6 +130,7 @@ export const OBJECTS: Suite = {
         });
       },
     }),
+    ...APPENDS,
     {
       name: "s3-delete-one",
       title: "DELETE of 1 KiB",
