@@ -19,6 +19,8 @@ for (const { name, script, usual } of SCRIPTS) {
     await using temp = await TempDir.make();
     const environment = {
       ENDPOINT: program.url,
+      // A cluster refuses appends.
+      APPENDS: Deno.env.has("ZS3_TEST_INDEX") ? "" : "yes",
       AWS_ACCESS_KEY_ID: "minioadmin",
       AWS_SECRET_ACCESS_KEY: "minioadmin",
       AWS_DEFAULT_REGION: "us-east-1",

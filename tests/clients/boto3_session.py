@@ -257,10 +257,28 @@ def versioned_bucket():
     assert error_code(s3.head_bucket, Bucket=bucket.name) == "404"
 
 
+def appends(s3):
+    """Appends with the default CRC32, which is a header over HTTP and a trailer over HTTPS."""
+    at = {"Bucket": BUCKET, "Key": "app.log"}
+    content = b""
+    for size in [5, 1, 70_000, 300]:
+        tail = pattern(size, size % 251)
+        put = s3.put_object(**at, Body=tail, WriteOffsetBytes=len(content))
+        content += tail
+        assert put["Size"] == len(content), put
+    assert error_code(s3.put_object, **at, Body=b"x", WriteOffsetBytes=5) == "InvalidWriteOffset"
+    got = s3.get_object(**at, ChecksumMode="ENABLED")
+    assert got["ETag"] == put["ETag"] and "ChecksumCRC32" in got, got
+    assert got["Body"].read() == content
+    s3.delete_object(**at)
+
+
 def main():
     s3 = client()
     objects(s3)
     checksums(s3)
+    if os.environ.get("APPENDS"):
+        appends(s3)
     transfers(s3)
     listings(s3)
     settings(s3)
