@@ -28,6 +28,7 @@ import {
   readBytes,
   readText,
 } from "../contract/object_store/support.ts";
+import { DurableView } from "../support/disks/durable_view.ts";
 import { flipByte } from "../support/disks/flip_byte.ts";
 import { POSIX_ONLY } from "../support/platform.ts";
 import { runInProcess } from "../support/programs/run_in_process.ts";
@@ -211,6 +212,46 @@ Deno.test("small appends share the fsync of their file", async () => {
   await world.upload(0);
   for (let count = 0; count < 100; count++) await world.grow(1024 * count, 1024 * (count + 1));
   assert(world.disk.fileSyncs <= 20, `${world.disk.fileSyncs} fsyncs`);
+});
+
+Deno.test("an entry is superseded only when its bytes are durable", async () => {
+  await using world = await openWorld();
+  const { disk, store } = world;
+  await world.upload(10);
+  await world.grow(10, 20);
+  disk.fileSyncs = 0;
+  await world.grow(20, 100_000);
+  assertEquals(disk.fileSyncs, 1);
+  // The fsync of a large append overlaps with the next upload.
+  await append(
+    store,
+    KEY,
+    100_000,
+    async function* () {
+      assertEquals(disk.fileSyncs, 2);
+      yield BYTES;
+    }(),
+  );
+});
+
+Deno.test("another program's file is durable when an append to it is acknowledged", async () => {
+  await using view = await DurableView.make(BUCKET);
+  await using store = await openFileStore({ dataDir: view.path, durability: "strict" });
+  const path = `${view.path}/${PATH}`;
+  Deno.mkdirSync(`${view.path}/${BUCKET}/logs`);
+  Deno.writeTextFileSync(path, "by hand");
+  await append(store, KEY, 7, "more");
+  assert(view.synced.includes(path) && view.hasDurableName(path));
+});
+
+Deno.test("a backup's copy of an unsettled append is durable", async () => {
+  await using world = await openWorld();
+  await world.upload(10);
+  await world.grow(10, 20);
+  const dataDir = world.crash();
+  await using view = await DurableView.make();
+  await runInProcess(["backup", `--data-dir=${dataDir}`, `--to=${view.path}/backup`]);
+  view.assertDurable(`${view.path}/backup/${PATH}`);
 });
 
 Deno.test("an open read keeps its length", async () => {

@@ -5,9 +5,10 @@ import { Program } from "../../support/programs/program.ts";
 import { findRelease } from "../../support/releases/releases.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
-const previous = await findRelease("0.8.0");
+// That release would drop an append that is still in the journal.
+const previous = await findRelease("1.0.0-rc.4");
 
-Deno.test("release 0.8.0 refuses an upgraded server", { ignore: !previous }, async () => {
+Deno.test("release 1.0.0-rc.4 refuses an upgraded server", { ignore: !previous }, async () => {
   await using temp = await TempDir.make();
   const start = (main?: string) => Program.start({ main, dataDir: temp.path });
   await using upgraded = await start();
