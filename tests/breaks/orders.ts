@@ -27,10 +27,7 @@ export const ORDERS: readonly Break[] = [
   {
     name: "a file whose sync has failed is not written again",
     file: "standalone/journal/settler.ts",
-    change: [
-      "if (entries.isCurrent(entry)) {\n        entries.markPending",
-      "if (false) {\n        entries.markPending",
-    ],
+    change: ["entries.markPending(current);\n        rewrite(current);", ""],
     caughtBy: [
       "faults/failed_syncs.test.ts",
       "a file whose fsync failed is rewritten from the journal",
