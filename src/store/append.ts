@@ -36,6 +36,8 @@ export async function append<Blob>(
   }
   appender.requireBucket(bucket);
   using first = await retryOnBlobGone(() => openBase(core, appender, request));
+  // A cache should make room for the new bytes by evicting other objects.
+  if (first !== undefined) core.quotas?.noteRead(first.info);
   const quota = core.quotaOf(core.index.knownSettings(bucket));
   using reservation = quota && await core.reserveForBody(bucket, quota, sizeHint);
   const body = first === undefined ? request.body : hashedBy(first.growth, request.body);

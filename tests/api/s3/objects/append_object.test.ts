@@ -57,6 +57,7 @@ Deno.test("a refused append has AWS's error, and changes nothing", async () => {
     [3, "x", wrongCrc, 400, "BadDigest"],
     [3, "x", wrongMd5, 400, "BadDigest"],
     [3, "x", { "x-amz-object-lock-legal-hold": "ON" }, 400, "InvalidRequest"],
+    ["", "x", {}, 400, "InvalidArgument"],
     ["-3", "x", {}, 400, "InvalidArgument"],
     ["3.0", "x", {}, 400, "InvalidArgument"],
     ["9".repeat(20), "x", {}, 400, "InvalidArgument"],
