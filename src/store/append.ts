@@ -41,7 +41,9 @@ export async function append<Blob>(
   const quota = core.quotaOf(core.index.knownSettings(bucket));
   using reservation = quota && await core.reserveForBody(bucket, quota, sizeHint);
   const body = first === undefined ? request.body : hashedBy(first.growth, request.body);
-  const written = await blobs.write({ bucket, key, sizeHint }, body);
+  // Only an append at offset 0 can create the object, whose ETag is then the MD5 of the body.
+  const isUnhashed = request.ignoresMd5 === true && offset > 0;
+  const written = await blobs.write({ bucket, key, sizeHint, isUnhashed }, body);
   return await core.orDiscard(written.blob, async () => {
     const info = objectOf(request, written, request.finalize(written.digest));
     const tail = { info, parts: undefined, blob: written.blob };

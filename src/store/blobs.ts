@@ -31,6 +31,8 @@ export interface BlobTarget extends KeyAddress {
   readonly contentHash?: (() => string) | undefined;
   /** See `PutRequest.ignoresMd5`. */
   readonly ignoresMd5?: boolean | undefined;
+  /** Whether the caller needs no hash of a large body, so that the digest's MD5 may be empty. */
+  readonly isUnhashed?: boolean | undefined;
   /** The upload and part number, if the blob is a part of a multipart upload. */
   readonly part?: Pick<UploadAddress, "uploadId"> & { readonly number: number };
 }

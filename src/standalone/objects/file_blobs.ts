@@ -50,7 +50,7 @@ import {
   WHOLE_FILE,
 } from "../files/part_places.ts";
 import { openPartsMd5 } from "./parts_md5.ts";
-import { receiveBody, type ReceiveOptions } from "./receive.ts";
+import { knownMd5, receiveBody, type ReceiveOptions } from "./receive.ts";
 import { backdatedMtime, RESTORED } from "../files/temp_files.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import { look } from "../../base/disk/lookups.ts";
@@ -371,9 +371,9 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   #receiveOptions(target: BlobTarget, reserve: DiskReserve): Omit<ReceiveOptions, "bytesMax"> {
-    const { bucket, sizeHint, partSizes, contentHash } = target;
+    const { bucket, sizeHint, partSizes, contentHash, isUnhashed } = target;
     const { temps, files, isStrict, clock, sums, verifiesReads } = this.#context;
-    const openMd5 = (size: number | undefined) => this.openMd5(size);
+    const openMd5 = (size: number | undefined) => isUnhashed ? knownMd5("") : this.openMd5(size);
     return {
       temps,
       files,
@@ -384,7 +384,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),
       mtime: backdatedMtime(clock),
       isSynced: isStrict,
-      sums: verifiesReads ? sums : undefined,
+      sums: verifiesReads && !isUnhashed ? sums : undefined,
       contentHash,
       prepare: (temp) => this.#prepareTemp(target, temp),
     };

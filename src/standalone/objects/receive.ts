@@ -67,7 +67,8 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
   }
 }
 
-function knownMd5(md5: string): BodyMd5 {
+/** Returns an MD5 that ignores its input. */
+export function knownMd5(md5: string): BodyMd5 {
   return {
     take: () => Promise.resolve(),
     digest: () => Promise.resolve(md5),

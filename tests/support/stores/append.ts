@@ -17,6 +17,7 @@ export function append(
     body,
     sizeHint,
     condition,
+    ignoresMd5: true,
     finalize: () => PLAIN_META,
   });
 }

@@ -70,6 +70,10 @@ Deno.test("a refused append has AWS's error, and changes nothing", async () => {
   assertEquals(await read(), "abc");
   const md5OfBody = { "content-md5": checksumOf("MD5", bytesOf("d")) };
   assertEquals((await append(3, "d", { "if-match": etag, ...md5OfBody })).status, 200);
+  const large = "e".repeat(100_000);
+  assertEquals((await append(4, large, md5OfBody)).code, "BadDigest");
+  const md5OfLarge = { "content-md5": checksumOf("MD5", bytesOf(large)) };
+  assertEquals((await append(4, large, md5OfLarge)).status, 200);
 });
 
 Deno.test("the object's checksum covers all bytes, whichever one a request has", async () => {
