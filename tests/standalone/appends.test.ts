@@ -174,6 +174,19 @@ Deno.test("the sums of a large log continue across runs, a sweep and a rename", 
   assert(disk.bytesRead < 300_000, `${disk.bytesRead} bytes were read`);
 });
 
+Deno.test("lost sums are learned again with one read", async () => {
+  await using world = await openWorld();
+  const { store, disk } = world;
+  await world.upload(200_000);
+  await world.grow(200_000, 300_000);
+  Deno.removeSync(`${world.dataDir}/.index/sums.db`);
+  await world.grow(300_000, 400_000);
+  disk.bytesRead = 0;
+  await world.grow(400_000, 500_000);
+  assertBytes(await readBytes(store, at(KEY), { start: 0, end: 9 }), BYTES.subarray(0, 10));
+  assert(disk.bytesRead < 70_000, `${disk.bytesRead} bytes were read`);
+});
+
 Deno.test("an append to a large upload does not read it, also after a restart", async () => {
   await using world = await openWorld();
   await world.upload(2 * MiB + 13);

@@ -40,7 +40,7 @@ export function linkFile({ files }: FileTree, from: string, to: string, size: nu
  * snapshot, must not change with it.
  */
 export function mayWriteInPlace(tree: FileTree, bucket: string, key: string): boolean {
-  const path = tree.findFile(bucket, key)?.path;
+  const path = tree.findRecorded(bucket, key, undefined)?.path;
   if (path === undefined) return false;
   using file = unlessThrown(Deno.errors.PermissionDenied, () => tree.files.open(path, true));
   return file !== undefined && tree.files.findDetails(path)?.sharedId === undefined;

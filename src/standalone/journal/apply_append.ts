@@ -77,9 +77,10 @@ export async function applyAppend(
   }
   if (!await copyTail(transfer, isCurrent)) return UNCHANGED;
   // The recorded mtime would make an edit pass for damage. Without it, the file's hash decides.
-  if (!mayBeEdited && isSync) ifOwner(() => file.setMtime(entry.mtime));
-  else if (!mayBeEdited) await file.backdate(entry.mtime);
-  return { ...UNCHANGED, change: { ...UNCHANGED.change, file: path }, isOverruled: mayBeEdited };
+  const hasMtime = !mayBeEdited && isSync && ifOwner(() => file.setMtime(entry.mtime));
+  if (!mayBeEdited && !isSync) await file.backdate(entry.mtime);
+  const change = { ...UNCHANGED.change, file: path, hasMtime };
+  return { ...UNCHANGED, change, isOverruled: mayBeEdited };
 }
 
 /**

@@ -120,7 +120,8 @@ export class FileAppender implements Appender<FileBlob> {
     const proof = new InlineMd5(state);
     await proof.take(rest);
     if (await proof.digest() !== hash) return undefined;
-    const sums = GrowingSums.resume(store, { hash, size, grown: saved.sums }, this.#newId());
+    const content = { hash, size, grown: saved.sums };
+    const sums = GrowingSums.resume(store, content, () => this.#newId(), sizeHint);
     // Lost sums are worth one read of the object, but only if the next append can continue them.
     if (sums === undefined && verifiesReads && store.canSave) return undefined;
     using opened = new DisposableStack();

@@ -22,13 +22,25 @@ export class GrowingSums {
    * Continues the sums of the content, or returns undefined if some are missing. Sums that are
    * stored by a hash are copied to `newId`, because equal objects share them.
    */
-  static resume(store: SumStore, content: Content, newId: string): GrowingSums | undefined {
-    return GrowingSums.#copy(store, content, newId) ?? GrowingSums.#continue(store, content);
+  static resume(
+    store: SumStore,
+    content: Content,
+    newId: () => string,
+    sizeHint = Infinity,
+  ): GrowingSums | undefined {
+    const { size, grown } = content;
+    // Most small appends complete no piece, and so need none of the stored sums.
+    if (grown !== undefined && size % PIECE_BYTES + sizeHint < PIECE_BYTES) {
+      return GrowingSums.#continue(store, size, grown, undefined);
+    }
+    const copied = GrowingSums.#copy(store, content, newId());
+    if (copied !== undefined || grown === undefined) return copied;
+    const whole = wholeBytesOf(size);
+    const last = whole === 0 ? undefined : store.findGrown(content, whole - 1);
+    return whole === 0 || last ? GrowingSums.#continue(store, size, grown, last) : undefined;
   }
 
   static #copy(store: SumStore, content: Content, id: string): GrowingSums | undefined {
-    // A small object has no sums under its hash.
-    if (content.grown !== undefined && content.size <= PIECE_BYTES) return undefined;
     const sums = new GrowingSums(store, id);
     for (let offset = 0; offset < content.size;) {
       const run = store.findByHash(content, offset);
@@ -39,16 +51,16 @@ export class GrowingSums {
     return sums;
   }
 
-  static #continue(store: SumStore, content: Content): GrowingSums | undefined {
-    const { size, grown } = content;
-    if (grown === undefined) return undefined;
+  /** New pieces extend the run `last`, or else start a run of their own. */
+  static #continue(
+    store: SumStore,
+    size: number,
+    grown: GrownSums,
+    last: Run | undefined,
+  ): GrowingSums {
     const sums = new GrowingSums(store, grown.id);
     sums.#savedEnd = wholeBytesOf(size);
-    if (sums.#savedEnd > 0) {
-      const last = store.findGrown(content, sums.#savedEnd - 1);
-      if (last === undefined) return undefined;
-      sums.#builder.resume(last);
-    }
+    if (last !== undefined) sums.#builder.resume(last);
     sums.#builder.resume(lastPieceOf(size, grown.lastSum));
     return sums;
   }

@@ -46,6 +46,7 @@ export class RunBuilder {
   /** Continues after a run that starts on a piece boundary, as if its bytes had been given. */
   resume({ start, end, sums }: Run): void {
     if (this.#sums.length === 0) this.#start = start;
+    this.#size = start;
     const view = new DataView(sums.buffer, sums.byteOffset, sums.length);
     for (let at = start, index = 0; at < end; at += PIECE_BYTES, index += SUM_BYTES) {
       this.#sum = index + SUM_BYTES <= sums.length ? view.getUint32(index) : 0;
