@@ -10,8 +10,10 @@ import { canonicalSpelling } from "../protocol/tolerance.ts";
 /**
  * The names whose blank value is not an absent value. Without its source, a copy or rename would
  * empty its destination.
+ * Without its offset, an append would overwrite the object.
  */
-const KEEPS_BLANK = /^(?:x-amz-meta-|x-amz-(?:copy|rename)-source$|authorization$|host$|key$)/;
+const KEEPS_BLANK =
+  /^(?:x-amz-meta-|x-amz-(?:copy-source|rename-source|write-offset-bytes)$|authorization$|host$|key$)/;
 /** The names whose blank value AWS refuses. */
 const AWS_REFUSES_BLANK = /^(?:x-amz-storage-class|content-md5)$/;
 /** The conditions that a write must meet. A client that has lost their value must not write. */

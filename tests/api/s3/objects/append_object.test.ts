@@ -121,6 +121,18 @@ Deno.test("where zs3 cannot append, it says why, and never advises an overwrite"
   }
 });
 
+Deno.test("a presigned URL with the offset in its query appends", async () => {
+  const server = await openLogServer();
+  await server.append(0, "abc");
+  const put = (offset: string) =>
+    server.as("anonymous")("PUT", server.presign("admin", "PUT", `${PATH}?${OFFSET}=${offset}`), {
+      body: "d",
+    });
+  assertEquals((await put("")).code, "InvalidArgument");
+  assertEquals((await put("3")).status, 200);
+  assertEquals(await server.read(), "abcd");
+});
+
 Deno.test("an append needs the permission to write, and to overwrite", async () => {
   const server = await openLogServer();
   await server.append(0, "abc");
