@@ -5,6 +5,7 @@
  * cannot be stored, because the record only reports on the work.
  */
 
+import { LIMITS } from "../base/limits.ts";
 import { type Background, storeBackground } from "../base/async/background.ts";
 import { KeyedQueue } from "../base/async/keyed_queue.ts";
 import { sleep, systemTimers as timers, waitAtMost } from "../base/async/timers.ts";
@@ -264,7 +265,9 @@ export class RestoreJobs implements RestoreRegistry, AsyncDisposable {
       if (job.state !== "running") return job;
       const own = this.#running.get(job.id)?.job;
       if (own !== undefined) return { ...job, ...own, updatedMs: nowMs };
-      const isLost = job.nodeId === this.#nodeId || nowMs - job.updatedMs > SILENCE_MS_MAX;
+      // A running job keeps renewing its time, so one far in the future is from a wrong clock.
+      const isLost = job.nodeId === this.#nodeId || nowMs - job.updatedMs > SILENCE_MS_MAX ||
+        job.updatedMs - nowMs > LIMITS.clockSkewMsMax;
       return isLost ? { ...job, state: "interrupted" } : job;
     });
   }

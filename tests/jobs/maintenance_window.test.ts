@@ -64,3 +64,31 @@ Deno.test("a scheduled scrub pauses outside the window, and a requested one does
   await scrub.run(pass);
   assertEquals([reads, scrub.status().running], [["8 at 12"], null]);
 });
+
+Deno.test("a scrub under a clock that was ahead does not postpone the next one", async () => {
+  await using temp = await TempDir.make();
+  await Deno.mkdir(`${temp.path}/.index`);
+  const time = { elapsedMs: 0, aheadMs: 400 * DAY_MS };
+  const passes = [];
+  const open = () =>
+    new Scrub({
+      integrity: { check: () => Promise.resolve(void passes.push(time.elapsedMs / HOUR_MS)) },
+      dataDir: temp.path,
+      intervalMs: DAY_MS,
+      createPace: () => {},
+      timers: {
+        now: () => START_MS + time.aheadMs + time.elapsedMs,
+        elapsed: () => time.elapsedMs,
+      },
+      log,
+    });
+  const pass = { listBuckets: () => Promise.resolve([]), report() {} };
+  const first = open();
+  first.start();
+  await first.run(pass);
+  time.aheadMs = 0;
+  const scrub = open();
+  for (; time.elapsedMs < 2 * DAY_MS; time.elapsedMs += HOUR_MS) await scrub.run(pass);
+  // The first hour lets a clock that is only late after a boot be set.
+  assertEquals(passes, [0, 1, 25]);
+});

@@ -1,7 +1,9 @@
 /** Tests which running restores make way for another. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import { DAY_MS } from "../../src/base/quantities.ts";
 import { RestoreJobs } from "../../src/copies/restore_jobs.ts";
+import { writeSystemRecord } from "../../src/jobs/system_record.ts";
 import { openTestServer } from "../support/clients/s3_client.ts";
 import { until } from "../support/until.ts";
 
@@ -69,4 +71,13 @@ Deno.test("no other restore is stopped", async () => {
     await assertRejects(() => jobs.run(owner, path), Error, "another restore");
   }
   assertEquals(await jobs.listStates(), { writer: "running", reader: "running", admin: "running" });
+});
+
+Deno.test("a lost node's restore that is dated in the future counts as interrupted", async () => {
+  const { store } = await openTestServer();
+  const updatedMs = Date.now() + DAY_MS;
+  const job = { id: "1", bucket: "bkt", path: "", state: "running", nodeId: "lost", updatedMs };
+  await writeSystemRecord(store, "restores.json", [job], undefined);
+  const jobs = await new RestoreJobs(store, "own", { notice() {} }).list();
+  assertEquals(jobs.map(({ state }) => state), ["interrupted"]);
 });

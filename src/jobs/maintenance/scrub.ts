@@ -17,6 +17,7 @@ import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
 import { admits, type DailyWindow, isOpen, lastOpeningMs, nextOpeningMs } from "../daily_window.ts";
 
 const SCRUB_RETRY_MS = 60_000; // the wait before a failed pass resumes
+const CLOCK_WAIT_MS = 3_600_000; // the time after a start within which a late clock is usually set
 const SCRUB_ITEMS_SHOWN_MAX = 20; // items of a pass that its state and status name
 
 export interface ScrubOptions {
@@ -62,6 +63,8 @@ export class Scrub {
   readonly #state: ScrubState;
   /** The creation time of the oldest bucket, from which the first pass is scheduled. */
   #firstDataMs: number | undefined;
+  /** The elapsed time at which the server started. */
+  readonly #openedMs: number;
   #savedMs = -Infinity;
   #retryMs = -Infinity;
   /** The error that interrupted the running pass, until the pass gets further. */
@@ -69,6 +72,7 @@ export class Scrub {
 
   constructor(options: ScrubOptions) {
     this.#options = options;
+    this.#openedMs = options.timers.elapsed();
     this.#file = new CheckStateFile(`${options.dataDir}/.index/scrub.json`);
     this.#state = this.#file.find() ?? { format: CHECK_FORMAT };
     const { running } = this.#state;
@@ -162,7 +166,12 @@ export class Scrub {
       ? lastOpeningMs(window, last.startedMs)
       : last?.startedMs;
     const fromMs = lastMs ?? this.#firstDataMs ?? timers.now();
-    return fromMs + this.#options.intervalMs;
+    const { intervalMs } = this.#options;
+    if (fromMs <= timers.now() + CLOCK_WAIT_MS || intervalMs === Infinity) {
+      return fromMs + intervalMs;
+    }
+    // A time in the future must not postpone the pass, unless the clock is only late after a boot.
+    return timers.now() - (timers.elapsed() - this.#openedMs) + Math.min(intervalMs, CLOCK_WAIT_MS);
   }
 
   #check(

@@ -13,8 +13,13 @@ import type { ObjectInfo } from "../../store/object_store.ts";
 
 /** The size of one sector, which a disk writes atomically. */
 const FILE_BYTES = 512;
-/** The time without a drop after which a series of drops has ended. */
+/**
+ * The running time without a drop after which a series of drops has ended. A stop does not count,
+ * because it looks the same as the correction of a late clock.
+ */
 const SERIES_GAP_MS = DAY_MS;
+/** The interval for storing the time that a series has left, and so the most that a restart adds. */
+const LEFT_INTERVAL_MS = 600_000;
 
 export interface Drops {
   readonly objects: number;
@@ -46,14 +51,20 @@ export class DropCount {
   #saved: Drops | undefined;
   /** The end of the latest series, by `Timers.elapsed`, which setting the clock does not move. */
   #endMs: number;
+  /** The time that the series had left at the last save. */
+  #savedLeftMs: number;
   #isFailing = false;
 
   constructor(options: DropCountOptions) {
     const { dropsPath, timers } = this.#options = options;
-    this.#saved = readJsonFile<Drops>(dropsPath);
-    this.#drops = this.#saved ?? { objects: 0, bytes: 0 };
+    const stored = readJsonFile<Drops & { readonly leftMs?: number }>(dropsPath);
+    const { leftMs, ...drops } = stored ?? { objects: 0, bytes: 0 };
+    this.#drops = drops;
+    this.#saved = stored && drops;
+    // Release 1.0.0-rc.4 stored only the date.
     const agoMs = Math.max(0, timers.now() - (this.#drops.latest?.droppedMs ?? -Infinity));
-    this.#endMs = timers.elapsed() - agoMs + SERIES_GAP_MS;
+    this.#savedLeftMs = leftMs ?? Math.max(0, SERIES_GAP_MS - agoMs);
+    this.#endMs = timers.elapsed() + this.#savedLeftMs;
   }
 
   get drops(): Drops {
@@ -78,7 +89,9 @@ export class DropCount {
     const { timers } = this.#options;
     const before = this.#drops;
     const series = this.isRecent ? before.latest : undefined;
+    const endMs = this.#endMs;
     this.#drops = withDropped(before, series, objects, timers.now());
+    if (this.#drops !== before) this.#endMs = timers.elapsed() + SERIES_GAP_MS;
     await this.save();
     const removed: ObjectInfo[] = [];
     let isRemoved = false;
@@ -90,20 +103,23 @@ export class DropCount {
       throw error;
     } finally {
       if (!isRemoved) this.#drops = withDropped(before, series, removed, timers.now());
-      if (this.#drops !== before) this.#endMs = timers.elapsed() + SERIES_GAP_MS;
+      if (this.#drops === before) this.#endMs = endMs;
       await this.save();
     }
   }
 
   /** Stores the count unless the file has it. A failure is reported, and the next call retries. */
   async save(): Promise<void> {
-    const { dropsPath, onCountFault } = this.#options;
+    const { dropsPath, timers, onCountFault } = this.#options;
     const drops = this.#drops;
-    if (drops === this.#saved) return;
+    const leftMs = Math.max(0, Math.round(this.#endMs - timers.elapsed()));
+    const isStale = this.#savedLeftMs - leftMs >= (leftMs === 0 ? 1 : LEFT_INTERVAL_MS);
+    if (drops === this.#saved && !isStale) return;
     try {
       diskFiles.makeDirectory(dirname(dropsPath), PRIVATE_FOLDER);
-      await overwriteFile(diskFiles, dropsPath, JSON.stringify(drops), FILE_BYTES);
+      await overwriteFile(diskFiles, dropsPath, JSON.stringify({ ...drops, leftMs }), FILE_BYTES);
       this.#saved = drops;
+      this.#savedLeftMs = leftMs;
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) onCountFault(error);

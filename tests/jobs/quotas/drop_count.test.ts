@@ -41,6 +41,23 @@ Deno.test("a failed deletion stays counted unless its object is known to remain"
   assertEquals([count.isRecent, open().drops.objects], [true, 2]);
 });
 
+Deno.test("drops are reported for a day, although the clock is corrected between starts", async () => {
+  for (const correctionMs of [400 * DAY_MS, -400 * DAY_MS]) {
+    await using temp = await TempDir.make();
+    const { time, open, file } = createWorld(temp.path);
+    await open().add(file(), removed);
+    time.offsetMs += correctionMs;
+    const reported = [];
+    for (let start = 0; start < 4; start++) {
+      const count = open();
+      time.elapsedMs += 0.4 * DAY_MS;
+      reported.push(count.isRecent);
+      await count.save();
+    }
+    assertEquals([...reported, open().isRecent], [true, true, false, false, false]);
+  }
+});
+
 Deno.test("a series of drops is announced, and ends with its total after a quiet day", async () => {
   await using temp = await TempDir.make();
   const { time, open, file } = createWorld(temp.path);
@@ -68,6 +85,7 @@ Deno.test("a series of drops is announced, and ends with its total after a quiet
   observe(1000);
   assertMatch(observe(60_000).resolved.join(), /2 unsent files of 20 bytes, .*12:00.* to .*12:01/);
 
+  await count.save();
   count = open();
   await count.add(file(), removed);
   const { objects, latest } = count.drops;
