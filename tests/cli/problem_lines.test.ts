@@ -144,7 +144,7 @@ Deno.test("a stored hold without actions keeps its remedy", () => {
   assertEquals(guideHold(stored, [stored]).actions.map((it) => it.command ?? it.label), [
     "Act",
     "zs3 restore photos --list",
-    "zs3 replication accept photos",
+    "zs3 replication accept photos --only=mass-change",
   ]);
 });
 

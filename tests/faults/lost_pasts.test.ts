@@ -73,7 +73,7 @@ Deno.test("the loss of a deleted bucket's whole past is reported until it is acc
   const output = await world.zs3("replication verify --all --read", 1);
   assertEquals(output.match(/of the deleted bucket gone .* is missing/g)?.length, 2, output);
   const status = await world.zs3("replication status", 1);
-  assertEquals(status.match(/proved restorable: no,/g)?.length, 2, status);
+  assertEquals(status.match(/last check: failed/g)?.length, 2, status);
   await world.add();
   await world.settle();
   await world.run("verify", "--all", "--read");

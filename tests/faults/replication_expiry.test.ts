@@ -35,7 +35,7 @@ async function countContent(world, bucket = "photos"): Promise<number[]> {
 }
 
 async function untilHeld(world, bucket: string): Promise<void> {
-  const isAsked = ({ remedy }) => remedy.endsWith(`replication accept ${bucket}`);
+  const isAsked = ({ remedy }) => remedy.includes(`replication accept ${bucket} --only=`);
   await world.until(({ problemDetails }) => problemDetails.some(isAsked), `a hold of ${bucket}`);
 }
 

@@ -94,7 +94,7 @@ async function openBox(...flags: string[]) {
     },
     problems: () => opened.jobs.clockWatch?.listProblems() ?? [],
     kinds: () => box.problems().map(({ kind }) => kind),
-    accept: async () => await (await opened.jobs.replication.load()).accept(undefined),
+    accept: async () => await (await opened.jobs.replication.load()).accept({}),
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
   await box.runJobs();

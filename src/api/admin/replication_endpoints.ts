@@ -1,8 +1,10 @@
 /** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
 
 import { describeFallbacks, describeLock } from "../../copies/remote/capabilities.ts";
+import { parseAnswer } from "../../base/answer.ts";
 import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
 import { listDeleted, verifyDeleted } from "../../copies/replication/verify/verify_deleted.ts";
+import { isUnreachable } from "../../copies/replication/targets/check.ts";
 import { omitPlainFailures } from "../../copies/replication/sync/plain_failures.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { VerifiedBatch, VerifyQuery } from "../../copies/replication/verify/verify_batch.ts";
@@ -45,7 +47,16 @@ export interface ServerRequest extends AdminRequest {
   readonly state: { readonly admin?: { readonly operator: OperatorView } | undefined };
 }
 
-const PARAMETERS = ["bucket", "id", "after", "read", "origin", "confirmed", "failures"] as const;
+const PARAMETERS = [
+  "bucket",
+  "id",
+  "after",
+  "read",
+  "origin",
+  "confirmed",
+  "failures",
+  "only",
+] as const;
 
 export async function report(request: AdminRequest): Promise<unknown> {
   const replication = await requireReplication(request.services);
@@ -94,16 +105,17 @@ export async function wait(request: AdminRequest): Promise<unknown> {
   return await (await requireReplication(request.services)).reportWait(bucket, sinceMs);
 }
 
-/** Ends the hold of one bucket, or all holds. */
+/** Ends the problems that wait for an answer: all, those of a bucket, or `only` one kind. */
 export async function accept(request: AdminRequest): Promise<unknown> {
-  const { bucket } = parseQuery(request, { needsScope: false });
+  const { bucket, only } = parseQuery(request, { needsScope: false });
+  const answer = parseAnswer(bucket, only, (reason) => invalidArgument(`only ${reason}.`));
   const replication = await requireReplication(request.services);
   const approval = request.raw.headers.get(APPROVAL_HEADER);
   if (approval !== null && bucket === undefined) {
     throw invalidArgument("An approval needs a bucket.");
   }
   const check = (effects: string[]) => approval === null || requireApproved(approval, { effects });
-  return { accepted: await replication.accept(bucket, check) };
+  return { accepted: await replication.accept(answer, check) };
 }
 
 /** Lets removed objects and buckets expire on the targets that have kept them so far. */
@@ -159,12 +171,13 @@ export async function verify(request: ServerRequest): Promise<unknown> {
   const { bucket, id, after, read, origin } = parseQuery(request);
   if (origin !== undefined) {
     const { store } = request.services;
-    return await explainRemoteError(verifyDeleted(store, replication, id, origin, after));
+    return await explainCheck(verifyDeleted(store, replication, id, origin, after));
   }
   if (bucket !== undefined) return await verifyTarget(request, {});
   await replication.requireCatalog();
-  const states = await replication.sites.verifyStates(id);
-  return { states, ...(read && { deletedBuckets: await listDeleted(replication, id) }) };
+  const states = await replication.sites.verifyStates(id, read ? "read" : "verify");
+  if (!read) return { states };
+  return { states, deletedBuckets: await explainCheck(listDeleted(replication, id)) };
 }
 
 /** Works like `verify` for a bucket, and deletes the copies that only the target has. */
@@ -322,7 +335,14 @@ async function verifyTarget(
   const target = requireTarget(await replication.targets.list(bucket), id);
   if (!isActive(target)) throw invalidArgument("The target has no enabled rule.");
   const query = { depth: read ? "bytes" : "hash", after, ...options } as const;
-  return await explainRemoteError(
+  return await explainCheck(
     replication.verify({ bucket, target }, query, () => listRestores(request)),
   );
+}
+
+function explainCheck<T>(check: Promise<T>): Promise<T> {
+  return explainRemoteError(check.catch((error) => {
+    if (!isUnreachable(error)) throw error;
+    throw invalidArgument(`The check could not reach the copy: ${error.message}`);
+  }));
 }

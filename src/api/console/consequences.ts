@@ -23,6 +23,7 @@ import { findExpiration, findRemovals, findUploadRule } from "../../store/rules/
 import { isLocked } from "../../store/rules/object_lock.ts";
 import { copiesDeletions, isActive, targetsOf } from "../../store/rules/replication_targets.ts";
 import { mayExcludeFromVersioning } from "../../store/rules/versioning_exclusions.ts";
+import { parseAnswer } from "../../base/answer.ts";
 import { Store } from "../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import { type AdminRequest, readCommandBody, requireAdmin } from "../admin/admin_request.ts";
@@ -39,7 +40,8 @@ import { requireReplication } from "../s3/replication/add_target.ts";
 export type PlannedAction =
   & { readonly bucket: string }
   & (
-    | { readonly action: "deleteBucket" | "accept" | "clearCache" }
+    | { readonly action: "deleteBucket" | "clearCache" }
+    | { readonly action: "accept"; readonly only?: string }
     | { readonly action: "evict"; readonly bytes: number; readonly dropsUnsent?: boolean }
     | {
       readonly action: "addRule";
@@ -165,9 +167,15 @@ function describeCopyLosses({ settings }: BucketInfo): string[] {
   ].filter((text) => text !== false);
 }
 
-async function previewAcceptance({ admin, services }: Asking, { name }: BucketInfo) {
+async function previewAcceptance(
+  { admin, services }: Asking,
+  { name }: BucketInfo,
+  fields: Fields,
+) {
   requireAdmin(admin);
-  const effects = await (await requireReplication(services)).previewAccept(name);
+  const refuse = (reason: string) => invalidArgument(`only ${reason}.`);
+  const answer = { ...parseAnswer(name, fields.string("only"), refuse), bucket: name };
+  const effects = await (await requireReplication(services)).previewAccept(answer);
   if (effects.length === 0) throw invalidArgument(`${name} has no unanswered change any more.`);
   return { effects };
 }

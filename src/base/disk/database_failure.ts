@@ -41,6 +41,11 @@ export function explainDatabaseFailure(error: unknown, file: DatabaseFile): unkn
   );
 }
 
+/** Works like `isDamage` for an error that was wrapped or has crossed threads, but may err. */
+export function mentionsDamage(error: unknown): boolean {
+  return error instanceof Error && DAMAGE.some((text) => error.message.includes(text));
+}
+
 /**
  * Returns whether damage has been found in the database. An empty file next to the database records
  * that for all threads and commands, and across restarts.

@@ -2,11 +2,13 @@
  * `zs3 replication`: manages the replication targets of a running server, and restores from one.
  */
 
+import { parseAnswer } from "../../base/answer.ts";
 import { reportProblems } from "../../base/problem.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { shell } from "../../base/shell.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
+import { UsageError } from "../../server/config/usage_error.ts";
 import { StartError } from "../../base/start_error.ts";
 import { idOfName } from "../../copies/replication/targets/target_store.ts";
 import {
@@ -275,7 +277,9 @@ function remoteLines(added: AddedTarget, remote: RemoteConfig): (string | false)
 
 async function change(config: Config, action: keyof typeof CHANGES, print: Print): Promise<number> {
   const [field, lineOf] = CHANGES[action];
-  const query = { id: config.replicationTarget };
+  const refuse = (reason: string) => new UsageError(`--only ${reason}`);
+  const { only } = parseAnswer(config.operands[1], config.acceptedKind, refuse);
+  const query = { id: config.replicationTarget, only };
   // A damaged record must not keep the operator from removing a target.
   const before = action === "remove" ? await readOverview(config).catch(() => {}) : undefined;
   const response = await call<Record<typeof field, string[]>>(config, "POST", `/${action}`, query);

@@ -9,7 +9,8 @@ import { alignColumns } from "../../base/one_line.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import type { ReplicationOverview } from "../../copies/replication/reports.ts";
 import type { ServerTargetReport } from "../../copies/replication/server/server_report.ts";
-import { describeProof, type TargetReport } from "../../copies/replication/sync/target_report.ts";
+import { describeCheck } from "../../copies/replication/targets/check.ts";
+import type { TargetReport } from "../../copies/replication/sync/target_report.ts";
 import { FOREVER_MS } from "../../copies/replication/past/retention.ts";
 import type { KeptPast } from "../../copies/replication/setup/removed_past.ts";
 import type { PastReport } from "../../copies/replication/sync/past_report.ts";
@@ -53,11 +54,11 @@ export function statusLines(overview: ReplicationOverview, style?: ReportStyle):
     formatDuration(target.lagSeconds * 1000),
     `${count(target.copiedObjects, "object")} of ${formatBytes(target.copiedBytes)}`,
     String(target.failedObjects),
-    describeProof(target),
+    describeCheck(target),
   ]);
   const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
   return [
-    ...alignColumns([[...heading, "proved restorable"], ...rows]),
+    ...alignColumns([[...heading, "last check"], ...rows]),
     ...[
       ...serverTargets.map((server) => describeServerTarget(server, style)),
       ...uncopiedLines(bucketsWithoutTarget, style),
@@ -65,12 +66,24 @@ export function statusLines(overview: ReplicationOverview, style?: ReportStyle):
       ...sharedDiskLines(targets),
       ...searchLines(targets),
     ].map((line) => style?.isBrief ? withLocalTimes(line, "minute") : line),
+    ...checkLines(overview),
     ...Array.from(notes, (note) => `last restore drill: ${note}`),
     ...(problems.length === 0 ? ["nothing needs attention"] : problemLines(overview, style)),
     ...targets.flatMap(({ bucket, failures }) =>
       failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`)
     ),
   ];
+}
+
+/** Says why the last check of each copy did not pass. */
+export function checkLines(
+  { targets, serverTargets }: Pick<ReplicationOverview, "targets" | "serverTargets">,
+): string[] {
+  const own = targets.filter((it) => !serverTargets.some(({ id }) => id === it.serverTargetId));
+  const lines = [...serverTargets, ...own].flatMap(({ url, lastCheck }) =>
+    lastCheck?.reason ? `the last check of ${url}: ${lastCheck.reason}` : []
+  );
+  return [...new Set(lines)];
 }
 
 /** A terminal says "copy" throughout. Scripts may depend on the other wording. */
@@ -82,7 +95,7 @@ export function describeServerTarget(server: ServerTargetReport, style?: ReportS
   const { url, state, buckets, savedAt } = server;
   return `${nameCopy("the server", url, style)}: ${state}, ${count(buckets, "bucket")}, ` +
     (savedAt === null ? "" : `users and settings last copied at ${savedAt}, `) +
-    `proved restorable: ${describeProof(server)}`;
+    `last check: ${describeCheck(server)}`;
 }
 
 export function describeKeep(keepMs: number | undefined): string {

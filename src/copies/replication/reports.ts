@@ -4,6 +4,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { advise, type ProblemReport, reportProblems, type Step } from "../../base/problem.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { ServerClock } from "../../jobs/clock/server_clock.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { parseEntry } from "../../store/rules/replication_queue.ts";
 import { SOURCE_MISSING, targetsOf } from "../../store/rules/replication_targets.ts";
@@ -65,6 +66,7 @@ export interface ReportSources extends
   readonly replicators: Replicators;
   readonly drills: Drills;
   readonly holds: Holds;
+  readonly serverClock: ServerClock;
 }
 
 export async function describeReplication(sources: ReportSources): Promise<ReplicationOverview> {
@@ -107,6 +109,8 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
       ...reporters.flatMap((one) => one.problemDetails),
       ...unapplied,
       ...sources.holds.listProblems(),
+      // A lost record of the clock does not concern the copies, which store their own sequence.
+      ...sources.serverClock.listProblems().filter(({ kind }) => kind !== "clock-record-lost"),
       ...listSkewProblems([...targets, ...serverTargets]),
     ]),
   };
@@ -210,7 +214,12 @@ async function measure(
   if (queue === undefined || oldest === undefined) {
     return { waiting: 0, lagMs: 0, isOverdue: false };
   }
-  const lagMs = Math.max(0, timers.now() - parseEntry(oldest).timeMs);
+  const ageMs = timers.now() - parseEntry(oldest).timeMs;
+  // A wrong clock has dated this change, which must not hide for how long it has waited.
+  if (ageMs < -LIMITS.clockSkewMsMax) {
+    return { waiting: queue.waiting, lagMs: -ageMs, isOverdue: true };
+  }
+  const lagMs = Math.max(0, ageMs);
   const dueMs = timers.now() - LIMITS.replicationLagMsMax;
   const isOverdue = lagMs > LIMITS.replicationLagMsMax &&
     (await store.index.listEvents(queue, LIMITS.listKeysMax)).map(parseEntry)

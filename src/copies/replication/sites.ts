@@ -18,7 +18,8 @@ import { HistorySite } from "./server/history_site.ts";
 import { type ServerTarget, serverUrlOf } from "./targets/server_target.ts";
 import type { ServerSite, Site, SiteContext } from "./targets/site.ts";
 import { type DeclaredTarget, idOfName } from "./targets/target_store.ts";
-import { noteStateFault } from "./targets/proof.ts";
+import type { CheckKind } from "./targets/check.ts";
+import { clearStateFault, listPlaces, recordCheck } from "./targets/proof.ts";
 
 export interface SitesOptions extends Omit<SiteContext, "background"> {
   readonly declared: readonly DeclaredTarget[];
@@ -96,10 +97,12 @@ export class Sites implements AsyncDisposable {
   }
 
   /** Reads the users and settings back from all server-wide targets, or from the named target. */
-  async verifyStates(name: string | undefined): Promise<{ url: string; problem?: string }[]> {
+  async verifyStates(
+    name: string | undefined,
+    kind: CheckKind,
+  ): Promise<{ url: string; problem?: string }[]> {
     const { store, serverTargets } = this.#context;
-    const ids = new Map((await serverTargets.list()).map(({ url, id }) => [url, id]));
-    const servers = [...ids.keys()];
+    const servers = (await serverTargets.list()).map(({ url }) => url);
     // The mirror of a single bucket has the users too.
     const urls = name === undefined
       ? servers
@@ -107,15 +110,34 @@ export class Sites implements AsyncDisposable {
     const states = [];
     for (const url of new Set(urls)) {
       const found = await this.ofServer({ url }).verifyState();
-      states.push(found.kind === "verified" ? { url } : { url, problem: found.reason });
-      const id = ids.get(url);
-      if (id !== undefined) await noteStateFault(store, id, found.kind !== "verified");
+      const places = await this.listPlaces(url);
+      if (found.kind === "verified") {
+        states.push({ url });
+        await clearStateFault(store, places);
+        continue;
+      }
+      states.push({ url, problem: found.reason });
+      const result = found.kind === "unverified" ? "unreachable" : "failed";
+      await recordCheck(store, places, kind, { result, reason: found.reason }, {
+        hasStateFault: true,
+      });
     }
     return states;
   }
 
-  /** Reads the users and settings back from a server-wide target, unless a change is waiting. */
-  async proveState(serverTargetId: string): Promise<Finding | undefined> {
+  /** Returns the buckets' targets that a mirror or a server-wide target receives. */
+  listPlaces(url: string): Promise<BucketTarget[]> {
+    const isOwn = ({ target }: BucketTarget) =>
+      holdsVersions(target) && serverUrlOf(target) === url;
+    return listPlaces(this.#context.store, isOwn);
+  }
+
+  /** Reads the users and settings back from a target that has them, unless a change is waiting. */
+  async proveState(target: ReplicationTarget): Promise<Finding | undefined> {
+    const { serverTargetId } = target;
+    if (serverTargetId === undefined) {
+      return isDirectory(target) ? await this.ofServer(target).verifyState() : undefined;
+    }
     const { store, serverTargets } = this.#context;
     const server = (await serverTargets.list()).find(({ id }) => id === serverTargetId);
     if (server === undefined) return undefined;

@@ -2,6 +2,7 @@
  * Finds the retentions that were computed from a wrong clock. They are named, and never changed.
  */
 
+import { acceptCommand } from "../../base/answer.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { allVersions } from "../../store/all_versions.ts";
@@ -55,7 +56,7 @@ export function describeLocks({ bucket, versions, key, untilMs }: MisdatedLocks)
     actions: advise(
       "Check these dates. They are right if a virtual machine was only paused for over a day",
       "If retentions end too early, extend them with PutObjectRetention",
-      ["Then run", "zs3 replication accept"],
+      ["Then run", acceptCommand("misdated-locks", bucket)],
     ),
   };
 }

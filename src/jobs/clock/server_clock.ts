@@ -3,6 +3,7 @@
  * jumped. Every rule about age asks it, and so does the past of the copies.
  */
 
+import { acceptCommand, type Answer, isAnswered } from "../../base/answer.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { advise, type Problem } from "../../base/problem.ts";
@@ -101,20 +102,16 @@ export class ServerClock implements AsyncDisposable {
     if (!isBehind || stored.nowMs > nowMs) this.#resume(stored);
   }
 
-  /** Takes the present reading as right, and ends the problems that `listProblems` has named. */
-  accept(): void {
-    const { sequence, dates } = this.#observe();
-    this.#change({ locks: [], isLost: false });
-    if (!sequence.isBehind) return;
-    const nowMs = this.#steadyMs = this.#options.timers.now();
-    const accepted = acceptClock(sequence, nowMs);
+  /** Ends the problems that the answer selects, and returns them. */
+  accept(answer: Answer): Problem[] {
+    const ended = this.listProblems().filter((problem) => isAnswered(problem, answer));
+    const { locks, isLost = false } = this.#record;
     this.#change({
-      sequence: accepted,
-      dates: acceptDates(dates, accepted.setBackMs ?? nowMs, nowMs),
+      locks: locks.filter((it) => !isAnswered(describeLocks(it), answer)),
+      isLost: isLost && !isAnswered({ kind: "clock-record-lost", subject: "" }, answer),
     });
-    if (findUnansweredMs(sequence) === undefined) return;
-    // A date that was ahead is recognizable as wrong only if it is still in the future.
-    this.#suspect([{ fromMs: nowMs + DAY_MS, untilMs: sequence.nowMs }]);
+    if (isAnswered({ kind: "clock-behind", subject: "" }, answer)) this.#acceptReading();
+    return ended;
   }
 
   /** Records the result of a search of these spans. */
@@ -142,7 +139,10 @@ export class ServerClock implements AsyncDisposable {
         subject: "",
         message:
           "the record of wrong clocks, .index/clock.json, was damaged or unreadable, so everything that was written earlier ages again from zero",
-        actions: advise(["Check the disk and the clock, and then run", "zs3 replication accept"]),
+        actions: advise([
+          "Check the disk and the clock, and then run",
+          acceptCommand("clock-record-lost"),
+        ]),
       });
     }
     if (behindMs === undefined) return problems;
@@ -150,7 +150,7 @@ export class ServerClock implements AsyncDisposable {
       kind: "clock-behind",
       subject: "",
       message: `the clock went back by ${formatDuration(behindMs)}, which delays expiry`,
-      actions: advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
+      actions: advise("Set the clock", ["If it is right now, run", acceptCommand("clock-behind")]),
     }];
   }
 
@@ -177,6 +177,21 @@ export class ServerClock implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#save();
+  }
+
+  /** Takes the present reading as right. */
+  #acceptReading(): void {
+    const { sequence, dates } = this.#observe();
+    if (!sequence.isBehind) return;
+    const nowMs = this.#steadyMs = this.#options.timers.now();
+    const accepted = acceptClock(sequence, nowMs);
+    this.#change({
+      sequence: accepted,
+      dates: acceptDates(dates, accepted.setBackMs ?? nowMs, nowMs),
+    });
+    if (findUnansweredMs(sequence) === undefined) return;
+    // A date that was ahead is recognizable as wrong only if it is still in the future.
+    this.#suspect([{ fromMs: nowMs + DAY_MS, untilMs: sequence.nowMs }]);
   }
 
   /** Continues a stored sequence. The time since then is a stop, which is not a jump. */

@@ -38,10 +38,10 @@ function describeCopy(report: TargetReport): string {
 }
 
 function findGap(report: TargetReport): string | undefined {
-  const { state, rules, isBehind, backlog, failedObjects, hasFailedDrill } = report;
+  const { state, rules, isBehind, backlog, failedObjects, hasFailedDrill, lastCheck } = report;
   if (state === "off") return "it is turned off";
   if (state === "down" && report.reason !== SOURCE_MISSING) return "it is unavailable";
-  if (hasFailedDrill) return "its last check failed";
+  if (hasFailedDrill || lastCheck?.result === "failed") return "its last check failed";
   if (!rules.some(({ isEnabled, prefix }) => isEnabled && prefix === "")) {
     return "it has only some prefixes";
   }

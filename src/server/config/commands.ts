@@ -171,7 +171,7 @@ export const COMMAND_TABLE = {
         flags: ["all", "from", "detached", "before", ...DATA, ...PEERS, ...REMOTE, "recovery-key"],
         dataDir: "creates",
       },
-      { usage: "accept [BUCKET]" },
+      { usage: "accept [BUCKET]", flags: ["only"] },
       { usage: "erase BUCKET/PATH", flags: ["dry-run", "yes"] },
       { usage: "expire BUCKET", flags: ["to"] },
       { usage: "expire --all", flags: ["all", "to"] },

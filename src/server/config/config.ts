@@ -168,6 +168,7 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     ...(operands[0] === "check-key" && { recoveryKey: parseRecoveryKey(settings) }),
     readsCopies: settings.value("accept-losses") || (settings.value("read") ?? false),
     acceptsLosses: settings.value("accept-losses") ?? false,
+    ...(settings.value("only") !== undefined && { acceptedKind: settings.value("only") }),
     deletesExtra: settings.value("delete-extra") ?? false,
     waitTimeoutMs: settings.value("timeout"),
     isDryRun: settings.value("dry-run") ?? false,

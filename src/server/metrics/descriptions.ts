@@ -131,7 +131,7 @@ export const METRIC_GROUPS = {
     zs3_replication_unknown:
       "1 if nothing is waiting for a replication target but its state is unconfirmed, otherwise 0.",
     zs3_replication_proved_timestamp_seconds:
-      "Time at which a replication target was last proved restorable, or 0 if it never was.",
+      "Time at which a replication target was last proved restorable, or 0 without a proof.",
     zs3_replication_drill_failed:
       "1 if a copy on a replication target failed its last restore drill, otherwise 0.",
     zs3_replication_copied_objects_total:

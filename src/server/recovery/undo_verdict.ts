@@ -6,7 +6,7 @@ import type { Emit, RestoreReport } from "../../copies/restore/plan/restore_cont
 import type { RestoreOrder } from "../../copies/restore_job.ts";
 import { findRecovery, type RunningServer } from "./destination.ts";
 import { restoreOnline } from "./restore_online.ts";
-import { type Compare, COMPARED_KEYS_MAX, findUndoneBursts } from "./undone_bursts.ts";
+import { findUndoneBursts, type Preview } from "./undone_bursts.ts";
 
 /** The longest delay of a restore of some files, after which the status stays as it is. */
 const PARTIAL_MS_MAX = 10_000;
@@ -50,8 +50,8 @@ async function judge(
   startedMs: number,
   send: Emit,
 ): Promise<void> {
-  const { bucket, isWhole, isRefill } = order;
-  const { added, replaced, removed, unchanged, bytes } = report;
+  const { bucket, atMs, removes = false, isWhole, isRefill } = order;
+  const { added, replaced, removed, bytes } = report;
   const hasChanges = added + replaced + removed > 0;
   // A preview that finds nothing to undo counts too, because the operator would not confirm it.
   if (order.isDryRun ? hasChanges || !isWhole : !hasChanges && !isWhole) return;
@@ -59,39 +59,27 @@ async function judge(
   await holds.read();
   const endMs = performance.now() + (isWhole || isRefill ? Infinity : PARTIAL_MS_MAX);
   let interruption: unknown;
-  const compare: Compare = async (selection, replacedMax) => {
-    if (isWhole && selection.path === "" && selection.atMs === order.atMs) {
-      const restored = {
-        ...report,
-        added: 0,
-        replaced: 0,
-        unchanged: added + replaced + unchanged,
-      };
-      return { report: restored, replacedKeys: [] };
-    }
-    const replacedKeys: string[] = [];
-    let replacedCount = 0;
+  const preview: Preview = async (selection, admits) => {
     let differs = false;
     // A rejection ends the preview. Only an event notices a cancellation.
     const emit: Emit = async (event) => {
-      if (event.kind === "change") {
-        differs ||= event.action === "added" || ++replacedCount > replacedMax;
-        if (replacedKeys.length < COMPARED_KEYS_MAX) replacedKeys.push(event.key);
-      } else if (event.kind === "progress") {
+      if (event.kind === "change") differs ||= !admits(event.key, event.action);
+      else if (event.kind === "progress") {
         await send({ kind: "progress", bytes, totalBytes: bytes }).catch((it) => interruption = it);
       }
       if (performance.now() > endMs) interruption ??= new Error("the comparison takes too long");
       if (differs || interruption) throw new Error("the comparison has ended");
     };
     const options = { access: FULL_ACCESS, onPlan: undefined, trustsRecords: true };
-    const request = { bucket, ...selection, isDryRun: true };
+    const request = { bucket, path: "", ...selection, isDryRun: true };
     const previewed = await restoreOnline(server, request, emit, options).catch((error) => {
       if (!differs) throw error;
     });
     if (interruption) throw interruption;
-    return previewed && !differs ? { report: previewed, replacedKeys } : undefined;
+    return previewed && !differs ? previewed : undefined;
   };
-  const undone = await findUndoneBursts(holds.listBursts(bucket).flat(), compare);
+  const whole = isWhole && atMs !== undefined ? { atMs, removes, startedMs, report } : undefined;
+  const undone = await findUndoneBursts(holds.listBursts(bucket).flat(), preview, whole);
   if (undone.length === 0) return;
   await holds.recordUndone(bucket, undone, startedMs);
   // A refill replaces nothing, so the operator has no choice of a time to confirm.

@@ -1,60 +1,98 @@
 /** Finds the bursts of a bucket's mass changes that are undone, by comparing the files. */
 
 import type { Burst } from "../../copies/replication/targets/hold_guide.ts";
-import type { RestoreReport, Selection } from "../../copies/restore/plan/restore_contract.ts";
+import type { RestoreAction, RestoreReport } from "../../copies/restore/plan/restore_contract.ts";
 
-/** The result of a restore's preview that has found no file missing. */
-export interface Comparison {
+/** Previews a restore of the whole bucket. Returns undefined as soon as `admits` returns false. */
+export type Preview = (
+  request: { readonly atMs: number; readonly removes: boolean },
+  admits: (key: string, action: RestoreAction) => boolean,
+) => Promise<RestoreReport | undefined>;
+
+/** A restore of the whole bucket that has just ended. */
+export interface WholeRestore {
+  readonly atMs: number;
+  readonly removes: boolean;
+  readonly startedMs: number;
   readonly report: RestoreReport;
-  /** The first COMPARED_KEYS_MAX keys that the restore would replace. */
-  readonly replacedKeys: readonly string[];
 }
 
-/** Returns undefined as soon as a file is missing, or more than `replacedMax` files differ. */
-export type Compare = (
-  selection: Pick<Selection, "path" | "atMs">,
-  replacedMax: number,
-) => Promise<Comparison | undefined>;
+/** A time whose files are all back. */
+interface Baseline {
+  readonly atMs: number;
+  /** The number of files that did not exist at that time. */
+  readonly newer: number;
+}
 
-/** The number of files that are compared with an earlier burst one by one. */
-export const COMPARED_KEYS_MAX = 100;
+/** The number of newer files whose names a comparison holds in memory. */
+const NEWER_KEYS_MAX = 100_000;
 
 /**
- * Returns the `undoMs` of the undone bursts. Each file from before such a burst has its state of
- * that time, or the one from before an earlier burst. It does not matter which restores led there.
+ * Returns the `undoMs` of the undone bursts. A complete restore that also removes the newer files
+ * undoes every burst between its time and its start. Any other burst is undone if each file from
+ * before it has its state of that time, or that of an earlier time whose files are all back.
  */
 export async function findUndoneBursts(
   bursts: readonly Burst[],
-  compare: Compare,
+  preview: Preview,
+  restore?: WholeRestore,
 ): Promise<number[]> {
+  const complete = restore && isWhole(restore.report) ? restore : undefined;
   const undone: number[] = [];
-  /** The latest time whose files are all back, and whether there are others besides them. */
-  let earlier: { readonly atMs: number; readonly hasNewer: boolean } | undefined;
+  let baseline: Baseline | undefined;
   for (const { undoMs: atMs, objects } of bursts.toSorted((a, b) => a.undoMs - b.undoMs)) {
-    // Without newer keys, whatever differs has been returned to that earlier state.
-    const replacedMax = earlier === undefined ? 0 : earlier.hasNewer ? COMPARED_KEYS_MAX : Infinity;
-    const found = await compare({ path: "", atMs }, replacedMax);
-    if (found === undefined || !isWhole(found.report)) continue;
-    const { replaced, unchanged, newer } = found.report;
+    const isCovered = complete && complete.atMs <= atMs && atMs < complete.startedMs;
+    if (isCovered && complete.removes) {
+      undone.push(atMs);
+      continue;
+    }
+    if (isCovered && complete.atMs > (baseline?.atMs ?? -Infinity)) {
+      baseline = { atMs: complete.atMs, newer: complete.report.newer };
+    }
+    const report = isCovered && complete.atMs === atMs
+      ? afterRestore(complete.report)
+      : await compare(preview, atMs, baseline);
+    if (report === undefined || !isWhole(report)) continue;
+    const { replaced, unchanged, newer } = report;
     // A copy without a past offers fewer objects than the burst has changed.
     if (replaced + unchanged < objects) continue;
-    if (earlier?.hasNewer && !await haveState(found.replacedKeys, earlier.atMs, compare)) continue;
-    if (replaced === 0) earlier = { atMs, hasNewer: newer > 0 };
+    if (replaced === 0) baseline = { atMs, newer };
     undone.push(atMs);
   }
   return undone;
 }
 
-async function haveState(
-  keys: readonly string[],
+/** Returns undefined if a file of that time is missing, or differs and is not of the baseline. */
+async function compare(
+  preview: Preview,
   atMs: number,
-  compare: Compare,
-): Promise<boolean> {
-  for (const path of keys) {
-    const { report } = await compare({ path, atMs }, 0) ?? {};
-    if (report === undefined || !isWhole(report) || report.newer > 0) return false;
-  }
-  return true;
+  baseline: Baseline | undefined,
+): Promise<RestoreReport | undefined> {
+  const newer = baseline && await findNewerKeys(preview, baseline);
+  return await preview(
+    { atMs, removes: false },
+    (key, action) => action === "replaced" && newer?.has(key) === false,
+  );
+}
+
+/** Returns undefined unless it can name all the files that are newer than the baseline. */
+async function findNewerKeys(
+  preview: Preview,
+  { atMs, newer }: Baseline,
+): Promise<ReadonlySet<string> | undefined> {
+  const keys = new Set<string>();
+  if (newer === 0) return keys;
+  const report = await preview(
+    { atMs, removes: true },
+    (key) => keys.add(key).size <= NEWER_KEYS_MAX,
+  );
+  return report?.newer === 0 && isWhole(report) ? keys : undefined;
+}
+
+/** Returns the report that a preview of the same restore would give now. */
+function afterRestore(report: RestoreReport): RestoreReport {
+  const { added, replaced, unchanged } = report;
+  return { ...report, added: 0, replaced: 0, unchanged: added + replaced + unchanged };
 }
 
 /** Returns whether every object has the very state that was asked for. */

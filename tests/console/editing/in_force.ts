@@ -191,7 +191,7 @@ export async function testInForce(step, user): Promise<void> {
   await step("a copy is proved only by a Verify that passes every bucket", async () => {
     await untilCopied(server);
     const provedAt = async () => (await server.status()).serverTargets[0].provedAt;
-    await user.open("replication", "Proved restorable");
+    await user.open("replication", "Last check");
     // The request for the second bucket fails, as it does when the user cancels.
     await page.evaluate(() => {
       const send = fetch;
@@ -205,11 +205,12 @@ export async function testInForce(step, user): Promise<void> {
     await press("Verify…", "Verify");
     await sees("Cannot connect");
     assertEquals(await provedAt(), null);
-    await user.open("replication", "Proved restorable");
-    assertMatch(await user.text(), /Proved restorable\s+Not yet/);
+    await user.open("replication", "Last check");
+    assertMatch(await user.text(), /Last check\s+Incomplete[^]* has not been checked yet/);
     await press("Verify…", "Verify");
     await seesDialogs(0);
     assert(await provedAt());
+    await sees("all content");
   });
 
   await step("a disabled group is shown as disabled, with its members", async () => {

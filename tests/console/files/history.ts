@@ -57,7 +57,7 @@ export async function testHistory(files: FileVisit): Promise<void> {
       await visit.press("Verify…");
       await files.confirm("Verify");
       await files.closed();
-      await visit.seesNo("Proved restorable\nNot yet");
+      await visit.seesNo("Last check\nNone yet");
       assertMatch(await page.$eval("dl", (it) => it.innerText), /Reaches back to\n\d/);
       await files.look(`${kind}-replication`);
       await server.must("POST", "/_zs3/replication/remove?all=true", "", { "x-zs3-command": "1" });

@@ -31,8 +31,8 @@ Deno.test("a damaged record holds every bucket until the owner accepts that", as
       body,
       finalize: () => NO_META,
     });
-    await (await restart("holds-lost")).accept("photos");
-    await (await restart("holds-lost")).accept(undefined);
+    await (await restart("holds-lost")).accept({ bucket: "photos" });
+    await (await restart("holds-lost")).accept({});
     await restart();
   }
 });
@@ -50,7 +50,7 @@ Deno.test("a hold that is still being stored survives an update, and can be acce
   const earlier = holds.update();
   const confirming = holds.confirm(hold);
   const later = holds.update().then(() => holds.horizonOf("photos", 1000));
-  const accepting = holds.accept("photos");
+  const accepting = holds.accept({ bucket: "photos" });
   await Promise.all([earlier, confirming, accepting]);
   assertEquals([await later, await accepting], [AGELESS, [hold.problem.message]]);
   assertEquals(holds.listProblems(), []);
@@ -72,14 +72,14 @@ Deno.test("a node that has not read an answer yet holds only the changes that fo
   const later = removal("b", Date.now() + 3_600_000);
   await copying.update();
   await answering.confirm(earlier);
-  assertEquals(await answering.accept("photos"), [earlier.problem.message]);
+  assertEquals(await answering.accept({ bucket: "photos" }), [earlier.problem.message]);
   await copying.confirm(earlier);
   await answering.update();
   assertEquals(answering.listProblems(), []);
 
   await copying.update();
   await copying.confirm(later);
-  assertEquals(await answering.accept("photos"), [later.problem.message]);
+  assertEquals(await answering.accept({ bucket: "photos" }), [later.problem.message]);
 });
 
 Deno.test("an answer that release 0.6.0 dated too late covers no later change", async () => {
@@ -119,11 +119,11 @@ Deno.test("a hold that cannot be stored takes effect, but such an answer does no
   const hold = unexplainedRemoval({ bucket: "photos", url: "/mirror" }, "a", 1);
   store.put = () => Promise.reject(new Error("refused"));
   await assertRejects(() => holds.confirm(hold), Error, "refused");
-  await assertRejects(() => holds.accept("photos"), Error, "refused");
+  await assertRejects(() => holds.accept({ bucket: "photos" }), Error, "refused");
   assertEquals(holds.horizonOf("photos", 1000), AGELESS);
   delete store.put;
   await holds.storeClock();
-  assertEquals(await restarted.accept("photos"), [hold.problem.message]);
+  assertEquals(await restarted.accept({ bucket: "photos" }), [hold.problem.message]);
   await holds.read();
   assertEquals(holds.listProblems(), []);
 });

@@ -53,8 +53,12 @@ async function openBucket(objects: number, settings = {}) {
   });
   const filledMs = Date.now();
   await until(() => Date.now() > filledMs + 1, "a later time");
-  const clock = { aheadMs: 0 };
-  const timers = { ...systemTimers, now: () => Date.now() + clock.aheadMs };
+  const clock = { aheadMs: 0, jumpMs: 0 };
+  const timers = {
+    ...systemTimers,
+    now: () => Date.now() + clock.aheadMs + clock.jumpMs,
+    elapsed: () => systemTimers.elapsed() + clock.aheadMs,
+  };
   const holds = new Holds({ store, timers, isOwn: () => true });
   return {
     store,
@@ -266,7 +270,7 @@ async function burst({ store, holds }, objects: number, startMs: number, replace
 }
 
 const ago = (minutes: number) => Date.now() - minutes * 60_000;
-const accept = async ({ holds }) => (await holds.accept(bucket)).map((it) => parseInt(it));
+const accept = async ({ holds }) => (await holds.accept({ bucket })).map((it) => parseInt(it));
 
 Deno.test("an acceptance does not silence a mass change that follows minutes later", async () => {
   await using world = await openBucket(100);
@@ -300,7 +304,7 @@ Deno.test("each mass change has its own alert, and a full list counts those that
   await using world = await openBucket(0);
   for (let at = 0; at < 12; at++) await burst(world, 20 + at, ago(2000 - 100 * at));
   assertEquals(new Set(world.holds.listProblems().map(({ subject }) => subject)).size, 10);
-  const messages = await world.holds.accept(bucket);
+  const messages = await world.holds.accept({ bucket });
   assertEquals(messages.map((it) => parseInt(it)), [20, 21, 22, 23, 24, 25, 26, 27, 28, 31]);
   assertMatch(messages.at(-1), /after 2 unlisted mass changes$/);
 });
@@ -316,6 +320,19 @@ Deno.test("without a past, a mass change is shown for an hour and protects for a
     results.push([holds.listProblems().length, !!await findUnanswered(guarded)]);
   }
   assertEquals(results, [[1, true], [0, true], [0, false]]);
+});
+
+Deno.test("the correction of a late clock ends no report of a mass change", async () => {
+  for (const jumpMs of [3 * HOUR_MS, 400 * DAY_MS]) {
+    await using world = await openBucket(0);
+    const { holds, clock } = world;
+    await holds.update();
+    await burst(world, 30, ago(1));
+    clock.jumpMs = jumpMs;
+    assertEquals(holds.listProblems().length, 1);
+    clock.aheadMs = 2 * HOUR_MS;
+    assertEquals(holds.listProblems().length, 0);
+  }
 });
 
 Deno.test("the holds and the routine job that release 0.9.0 recorded survive", async () => {

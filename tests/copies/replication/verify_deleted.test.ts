@@ -26,7 +26,7 @@ Deno.test("only a whole run without a failure clears that of a deleted bucket", 
   };
   const site = { listDeleted: () => [bucket], usePast: (_bucket, work) => work(storage) };
   const copies = {
-    sites: { ofServer: () => site },
+    sites: { ofServer: () => site, listPlaces: () => [] },
     serverTargets: { list: () => [{ id: "copy", url, keepMs: 1, addedMs: 1 }] },
   };
   await changeDeletedEntries(store, () => [{ ...bucket, url, deletedMs: 2, bytes: 1 }]);

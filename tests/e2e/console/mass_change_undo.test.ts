@@ -82,7 +82,7 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     assertEquals(await files.contents("papers"), ORIGINALS);
     await untilCopied(server);
     assertMatch(await onTerminal("zs3 status"), /papers was undone: only accepting remains/);
-    await onTerminal("zs3 replication accept papers");
+    await onTerminal("zs3 replication accept papers --only=mass-change");
   });
 
   await step("the console's buttons undo it", async () => {

@@ -83,7 +83,7 @@ async function openWorld(settings: object = { keepMs: DAY_MS }) {
       const problems = (await job.status()).problemDetails;
       return countsOf(problems.filter((it) => it.kind === "mass-change").map((it) => it.message));
     },
-    accept: async (name?: string) => countsOf(await job.accept(name)),
+    accept: async (name?: string) => countsOf(await job.accept({ bucket: name })),
     erase: (path: string) =>
       job.erase(bucket, { path, isDryRun: false }, () => Promise.resolve([])),
     [Symbol.asyncDispose]: () => stack.disposeAsync(),

@@ -71,8 +71,11 @@ test("the endpoints add, report, verify and remove a target", async () => {
   await call(target, "PUT /copy/b", "2", TARGET_KEYS);
   const verify = async (query: string) =>
     (await call(source, `GET /_zs3/replication/verify?bucket=photos${query}`)).json();
-  assertObjectMatch(await verify(""), { differences: [{ key: "a", kind: "missing" }], next: "a" });
-  assertEquals((await verify("&after=a")).differences, []);
+  const first = await verify("");
+  assertObjectMatch(first, { differences: [{ key: "a", kind: "missing" }] });
+  for (const after of ["a", first.next]) {
+    assertEquals((await verify(`&after=${encodeURIComponent(after)}`)).differences, []);
+  }
 
   await target.inject({ fault: "ServiceUnavailable" });
   await call(source, "PUT /photos/c", "3");

@@ -9,7 +9,7 @@ import { copyObject } from "../../../src/copies/remote/copy_object.ts";
 import { DRILL_OBJECTS_MAX } from "../../../src/copies/replication/verify/drill.ts";
 import { DRILL_RETRY_MS, Drills } from "../../../src/copies/replication/verify/drills.ts";
 import { loadProgress, ProgressWriter } from "../../../src/copies/replication/targets/progress.ts";
-import { changeProof, loadProof } from "../../../src/copies/replication/targets/proof.ts";
+import { changeProof } from "../../../src/copies/replication/targets/proof.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
@@ -51,6 +51,7 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
   let path = "copy";
   let proveState = () => {};
   let unverifiable = 0;
+  let replacedKey;
   /** Advances the clock, and runs what is due in a new instance, as after a restart. */
   const restartAfter = async (ms: number, bytesMax = 1e6, intervalMs = WEEK_MS) => {
     nowMs += ms;
@@ -59,8 +60,12 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
       const remote = openRemote(server, `${path}/${place.bucket}`);
       const destination = new BucketDestination(store, place, remote);
       const inspect = destination.inspect.bind(destination);
-      destination.inspect = (...args) =>
-        unverifiable-- > 0 ? { kind: "unverified", reason: "it has no hash" } : inspect(...args);
+      destination.inspect = (...args) => {
+        if (args[0].key === replacedKey) return { kind: "newer", reason: "it is newer" };
+        return unverifiable-- > 0
+          ? { kind: "unverified", reason: "it has no hash" }
+          : inspect(...args);
+      };
       return Promise.resolve(destination);
     };
     await using drills = new Drills({
@@ -103,8 +108,8 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
   await step("a drill that leaves a part of its sample unverified proves nothing", async () => {
     const before = (await restartAfter(WEEK_MS)).provedAt;
     unverifiable = 1;
-    const { provedAt, drillNote, hasFailedDrill } = await restartAfter(WEEK_MS);
-    assertEquals([provedAt, hasFailedDrill], [before, false]);
+    const { provedAt, drillNote, hasFailedDrill, lastCheck } = await restartAfter(WEEK_MS);
+    assertEquals([provedAt, hasFailedDrill, lastCheck.result], [before, false, "incomplete"]);
     assertMatch(drillNote, /not verified: it has no hash/);
     assertEquals(Date.parse((await restartAfter(WEEK_MS)).provedAt), nowMs);
   });
@@ -114,9 +119,8 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
     const body = ReadableStream.from([patternBytes(5000)]);
     await store.put({ ...failures[0], body, finalize: () => META });
     await changeProof(store, "all", () => ({ failures }));
-    const { provedMs } = await loadProof(store, "all");
-    const { hasFailedDrill, provedAt } = await restartAfter(WEEK_MS, 3500);
-    assertEquals([hasFailedDrill, Date.parse(provedAt)], [true, provedMs]);
+    const { hasFailedDrill, provedAt, lastCheck } = await restartAfter(WEEK_MS, 3500);
+    assertEquals([hasFailedDrill, provedAt, lastCheck.result], [true, null, "failed"]);
     await store.delete(failures[0]);
     assertEquals((await restartAfter(WEEK_MS, 3500)).hasFailedDrill, false);
   });
@@ -132,9 +136,28 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
     },
   );
 
+  await step("a copy that another writer has replaced fails each drill", async () => {
+    const replaced = [{ bucket: "photos", key: "k3", reason: "it is newer" }];
+    await changeProof(store, "all", () => ({ replaced }));
+    replacedKey = "k3";
+    for (let week = 0; week < 3; week++) {
+      const { lastCheck, provedAt, problems } = await restartAfter(WEEK_MS, 1000);
+      assertEquals([lastCheck.result, provedAt, problems], ["failed", null, []]);
+    }
+    replacedKey = undefined;
+    assertEquals((await restartAfter(WEEK_MS)).lastCheck.result, "passed");
+  });
+
+  await step("a drill under a clock that was ahead postpones no later one", async () => {
+    assertEquals((await restartAfter(WEEK_MS)).downloads, DRILL_OBJECTS_MAX);
+    assertEquals((await restartAfter(-5 * DAY_MS)).downloads, DRILL_OBJECTS_MAX);
+    assertEquals((await restartAfter(DRILL_RETRY_MS)).downloads, 0);
+  });
+
   await step("drills that cannot run are retried, and need attention in the end", async () => {
     path = "no-such-bucket";
-    assertEquals((await restartAfter(WEEK_MS)).problems, []);
+    const failed = await restartAfter(WEEK_MS);
+    assertEquals([failed.problems, failed.lastCheck.result], [[], "unreachable"]);
     assertMatch((await restartAfter(WEEK_MS)).problems[0], /no restore drill for 14 days/);
     path = "copy";
     const { provedAt, problems } = await restartAfter(DRILL_RETRY_MS);
@@ -177,7 +200,7 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
     await untilCopied(source.url);
     await flipByte(path, 0);
 
-    await step("by verify --read, which needs no second run", async () => {
+    await step("by verify --read, which leaves nothing that needs attention", async () => {
       await assertRejects(() => run(source, "status", "--read"), Error, "--read is a flag of");
       assertEquals((await run(source, "verify", "photos")).code, 0);
       const { code, output } = await run(source, "verify", "photos", "--read");
@@ -187,7 +210,7 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
       await until(() => isRepaired(source), "the repair");
       assertMatch(
         (await run(source, "status")).output,
-        / ago\n.* keeps no past\n(warning: the mirror .*\n)?nothing needs attention/,
+        /failed .* ago\n[^]*the last check of .* is now intact\nnothing needs attention/,
       );
     });
   }
@@ -196,6 +219,7 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
     await flipByte(path, 0);
     await using source = await start("1s");
     await until(() => isRepaired(source), "the repair");
+    await until(async () => (await report(source)).lastCheck.result === "passed", "a proof");
     assert((await report(source)).provedAt);
   });
 });

@@ -552,7 +552,7 @@ test("a lost catalog is reported, and hides no object that differs from its copy
   assertMatch((await source.job.status()).problems.join(), /photos to http.* rules were lost/);
   assertEquals(await source.job.targets.remove(bucket, specOf().url), [specOf().url]);
   assertMatch((await source.job.status()).problems.join(), /^the catalog was lost/);
-  await source.job.accept(undefined);
+  await source.job.accept({});
   assertEquals(await source.job.status(), { problems: [], problemDetails: [] });
   await source.add();
   const { failures } = await source.awaitReport(({ state }) => state === "current");

@@ -359,7 +359,7 @@ for (const kind of ["mirror", "S3"]) {
       return job.holds.listProblems().some(({ kind }) => kind === "unexplained-removal");
     }, "a hold");
     assert(await isKept());
-    await job.holds.accept(bucket);
+    await job.holds.accept({ bucket });
     await until(async () => !await isKept(), "the expiry");
   });
 }
@@ -384,6 +384,6 @@ Deno.test("accept ends a mass change that erase has found before the replicator"
   const preview = () =>
     job.erase(bucket, { path: "trip", isDryRun: true }, () => Promise.resolve([]));
   assertMatch((await preview()).refusal, /20 objects in photos .*replication accept photos/);
-  assertMatch((await job.accept(bucket)).join(), /^20 objects in photos/);
+  assertMatch((await job.accept({ bucket })).join(), /^20 objects in photos/);
   assertEquals((await preview()).refusal, undefined);
 });

@@ -9,6 +9,7 @@ import { uploadObject } from "../../../src/copies/remote/upload_object.ts";
 import { listExtras } from "../../../src/copies/replication/targets/destination.ts";
 import { loadProof, proofNameOf } from "../../../src/copies/replication/targets/proof.ts";
 import { verifyBatch } from "../../../src/copies/replication/verify/verify_batch.ts";
+import { verifyStep } from "../../../src/copies/replication/verify/verify_step.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../../../src/standalone/objects/file_reconciler.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
@@ -146,9 +147,10 @@ Deno.test("a run that leaves an object unverified does not prove the copy", asyn
     open.destination.inspect = (it, ...rest) =>
       it.key === skipped ? { kind: "unverified", reason: "it has no hash" } : inspect(it, ...rest);
     let after;
-    do after = (await verifyBatch({ ...open, target }, { depth: "bytes", after })).next; while (
-      after !== undefined
-    );
+    const verify = (query) => verifyBatch({ ...open, target }, query);
+    do {
+      after = (await verifyStep(store, { bucket, target }, { depth: "bytes", after }, verify)).next;
+    } while (after !== undefined);
     return (await loadProof(store, proofNameOf(bucket, target))).provedMs !== undefined;
   };
   assertEquals([await isProvedWithout("b"), await isProvedWithout(undefined)], [false, true]);

@@ -407,7 +407,7 @@ Deno.test("a server on an unfinished mirror reports that until it is accepted", 
   assertMatch(restored.output.trim(), /\d+ failed\)$/);
   await using server = await startSource({ dataDir: mirror });
   const [problem] = (await server.status()).problems;
-  const [, remedy] = /photos.* first copy[^]*: zs3 (replication accept photos)$/.exec(problem);
+  const [, remedy] = /photos.* first copy[^]*: zs3 (replication accept photos \S+)$/.exec(problem);
   assertMatch((await run(server.url, ...remedy.split(" "))).output, /^accepted: .*first copy/);
   assertEquals((await server.status()).problems, []);
 });

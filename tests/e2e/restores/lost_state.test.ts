@@ -248,7 +248,10 @@ Deno.test("a server without copies reopens its buckets when the loss is accepted
   await using home = await openHome({ hasCopies: false });
   await home.lose("data/.index");
   await home.start();
-  assertMatch((await home.settle()).join(), /catalog was lost.*zs3 replication accept$/);
+  assertMatch(
+    (await home.settle()).join(),
+    /catalog was lost.*zs3 replication accept --only=catalog-lost$/,
+  );
   assert(!await home.memberReads("kept"));
   assertEquals((await home.zs3("replication", "accept")).code, 0);
   assertEquals(await home.settle(), []);
@@ -273,7 +276,10 @@ Deno.test("a restore leaves a rebuilt bucket closed if the copy excludes it", as
   );
   assertEquals(restored.code, 0, restored.output);
   await home.start();
-  assertMatch((await home.settle()).join(), /settings of photos.*zs3 replication accept$/);
+  assertMatch(
+    (await home.settle()).join(),
+    /settings of photos.*zs3 replication accept --only=catalog-lost$/,
+  );
   assert(!await home.memberReads("private/tax"));
   assertEquals((await home.zs3("replication", "accept")).code, 0);
   assertEquals(await home.settle(), []);

@@ -813,6 +813,7 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "deletions",
     "read",
     "accept-losses",
+    "only",
     "delete-extra",
     "bandwidth",
     "remote-region",

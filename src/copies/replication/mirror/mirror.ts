@@ -10,6 +10,7 @@ import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
+import { isRebuilt } from "../../../store/rules/rebuilt_buckets.ts";
 import { matchRemovals, removalsOf } from "../../../store/rules/replication_queue.ts";
 import { ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
@@ -17,6 +18,7 @@ import { keepPast } from "../past/past_keeper.ts";
 import { readQueue } from "../sync/lost_copies.ts";
 import { targetIdOf } from "../targets/server_target.ts";
 import type { MirrorContents } from "./mirror_contents.ts";
+import { damagedCatalog } from "./mirror_identity.ts";
 import { removeVersions } from "./mirror_key.ts";
 import { MirrorStore, type MirrorStoreOptions } from "./mirror_store.ts";
 import { masterKeyFile, type ServerFile, systemFiles } from "./server_files.ts";
@@ -208,6 +210,7 @@ export class Mirror {
     if (old !== undefined && old.createdMs !== createdMs && name !== SYSTEM_BUCKET) {
       // The earlier objects must not appear under the new bucket's owner and policy.
       if (!await this.#removeBucket(mirror, name, createdMs)) {
+        if (isRebuilt(old)) throw damagedCatalog(this.path);
         const message = `the mirror has objects of an earlier bucket named ${name}: move ` +
           `${this.path}/${name} and ${this.path}/.versions/${name} elsewhere`;
         throw new RemoteError("EarlierBucket", message, { isRetryable: true });

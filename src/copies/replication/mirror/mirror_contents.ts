@@ -18,7 +18,11 @@ import { readBack } from "../../restore/read_back.ts";
 import { listVersionedKeys, readVersions, type Versions } from "../format/local_keys.ts";
 import type { PastStorage } from "../past/past_storage.ts";
 import type { KeyRange } from "../targets/destination.ts";
-import { changeSystemRecord, findSystemRecord } from "../../../jobs/system_record.ts";
+import {
+  changeSystemRecord,
+  findRebuildable,
+  findSystemRecord,
+} from "../../../jobs/system_record.ts";
 import { addressOf, withoutBlob } from "./compare_versions.ts";
 import { findCompleteMs, setCompleteMs } from "./complete_times.ts";
 import { listIncomplete, setIncomplete } from "./incomplete_buckets.ts";
@@ -209,6 +213,9 @@ export class MirrorContents {
 
   async #isDamaged(key: string): Promise<boolean> {
     const info = await findObject(this.#store, { bucket: SYSTEM_BUCKET, key });
-    return info?.etag !== await this.findIntactEtag(key);
+    if (info === undefined) return false;
+    // The store adopts a file that was overwritten by hand, so its hash matches.
+    return info.etag !== await this.findIntactEtag(key) ||
+      (await findRebuildable(this.#store, key))?.value === undefined;
   }
 }

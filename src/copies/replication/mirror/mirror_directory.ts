@@ -5,6 +5,8 @@
  */
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import { catalogPath } from "../../../base/disk/data_dir.ts";
+import { hasDamagedPage } from "../../../base/disk/database_damage.ts";
 import { findDevice, findSpace } from "../../../base/disk/disk_usage.ts";
 import { diskFiles, type DiskSpace, type Files, type FileStat } from "../../../base/disk/files.ts";
 import type { Log } from "../../../base/log.ts";
@@ -184,6 +186,11 @@ export class MirrorDirectory {
     // A new mirror has no `.index` yet.
     if (this.#transitions > 0) await diskFiles.sync(path);
     if (this.#transitions > 0 || this.#store !== undefined) await diskFiles.sync(`${path}/.index`);
+  }
+
+  /** Reads the catalog's pages up to the first damaged one. */
+  hasDamagedCatalog(): Promise<boolean> {
+    return Promise.try(() => hasDamagedPage(catalogPath(this.#options.path)));
   }
 
   /** Returns the buckets that have no directory. */

@@ -22,6 +22,7 @@ import { RemoteError } from "../../remote/remote_error.ts";
 import { findUnmountedReason, resolveLinks } from "../../../base/disk/fstab.ts";
 import { DIVERGED_COPY, FOREIGN_COPY } from "../targets/site.ts";
 import { judgeCopy } from "../targets/judge_copy.ts";
+import { COPY_DAMAGED } from "../targets/check.ts";
 import { describeAbsentMirror } from "../targets/absent_mirror.ts";
 
 /**
@@ -210,6 +211,14 @@ function refuseNesting({ dataDir, folders }: SourcePaths, path: string): void {
 export function unwritable(path: string, cause: unknown, code = "Unreachable"): RemoteError {
   const message = `${path} cannot be written: ${systemReason(cause)}`;
   return new RemoteError(code, message, { isRetryable: true, cause });
+}
+
+/** The past is not in the catalog, so the advised repair keeps it. */
+export function damagedCatalog(path: string): RemoteError {
+  const message = `the mirror's catalog ${catalogPath(path)} is damaged or was lost: move ` +
+    ".index/catalog.db*, .versions and the buckets' directories out of the mirror, and keep " +
+    "them until zs3 has copied everything again";
+  return new RemoteError(COPY_DAMAGED, message, { isRetryable: true });
 }
 
 function refusal(message: string): RemoteError {

@@ -9,6 +9,7 @@ import type { Problem } from "../../../base/problem.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { type Finding, VERIFIED } from "../../../jobs/finding.ts";
+import { isUnreachable } from "../targets/check.ts";
 import type { BucketTarget, Destination } from "../targets/destination.ts";
 import { reasonOf } from "../sync/key_copier.ts";
 import { recordLostBucket } from "../sync/lost_copies.ts";
@@ -168,9 +169,13 @@ export class MirrorSite implements ServerSite {
   }
 
   async verifyState(): Promise<Finding> {
-    const reason = await this.#mirror.disk.identify()
-      .then(() => this.#mirror.verifyServer(this.#buckets ?? [])).catch(reasonOf);
-    return reason === undefined ? VERIFIED : { kind: "different", reason };
+    try {
+      await this.#mirror.disk.identify();
+      const reason = await this.#mirror.verifyServer(this.#buckets ?? []);
+      return reason === undefined ? VERIFIED : { kind: "different", reason };
+    } catch (error) {
+      return { kind: isUnreachable(error) ? "unverified" : "different", reason: reasonOf(error) };
+    }
   }
 
   async listDeleted(): Promise<BucketId[]> {

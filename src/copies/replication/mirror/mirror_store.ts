@@ -5,6 +5,7 @@
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
+import { mentionsDamage } from "../../../base/disk/database_failure.ts";
 import { HANGING_REMEDY } from "../../../base/disk/disk.ts";
 import { findSpaceProblem } from "../../../base/disk/disk_usage.ts";
 import { advise, type Problem } from "../../../base/problem.ts";
@@ -16,11 +17,12 @@ import {
   type MirrorPlace,
   type MirrorState,
 } from "./mirror_directory.ts";
-import { DISK_HANGING, MIRROR_BEHIND, unwritable } from "./mirror_identity.ts";
+import { damagedCatalog, DISK_HANGING, MIRROR_BEHIND, unwritable } from "./mirror_identity.ts";
 import { MirrorReceipt, type MirrorReceiptOptions } from "./mirror_receipt.ts";
 import { type Conflict, DIVERGED_COPY, findConflict } from "../targets/site.ts";
 
 export const MIRROR_IDLE_MS = 3_000;
+const DAMAGE_RECHECK_MS = 600_000;
 
 export interface MirrorStoreOptions extends MirrorDirectoryOptions, MirrorReceiptOptions {
   /** Returns a directory that works in a worker. Without it, the calling thread does the work. */
@@ -43,6 +45,8 @@ export class MirrorStore implements AsyncDisposable {
   #users = 0;
   /** Whether work has failed since the store was last found to be writable. */
   #isSuspect = false;
+  /** The last search for a damaged page in the catalog. */
+  #damage: { readonly isFound: Promise<boolean>; readonly untilMs: number } | undefined;
   #cancelClose = (): void => {};
 
   constructor(options: MirrorStoreOptions) {
@@ -132,7 +136,7 @@ export class MirrorStore implements AsyncDisposable {
       this.#isSuspect = true;
       // Calls that timed out may still take effect until the store is opened again.
       if (isHanging(error)) this.#open = undefined;
-      throw error;
+      throw await this.#findDamage(error) ?? error;
     } finally {
       if (--this.#users === 0) this.#closeSoon();
     }
@@ -145,9 +149,22 @@ export class MirrorStore implements AsyncDisposable {
   }
 
   #step<T>(step: () => Promise<T>): Promise<T> {
-    return this.#steps.run("", step).catch((error) => {
-      throw error instanceof RemoteError ? error : unwritable(this.#options.path, error);
+    return this.#steps.run("", step).catch(async (error) => {
+      if (error instanceof RemoteError) throw error;
+      throw await this.#findDamage(error) ?? unwritable(this.#options.path, error);
     });
+  }
+
+  /** Confirms that the error is about the mirror's catalog, because work also reads the server's. */
+  async #findDamage(error: unknown): Promise<RemoteError | undefined> {
+    if (!mentionsDamage(error)) return undefined;
+    // The periodic check meets the same damage twice a second, and must not read all pages each time.
+    const nowMs = this.#options.timers.elapsed();
+    if (this.#damage === undefined || nowMs > this.#damage.untilMs) {
+      const isFound = this.directory.hasDamagedCatalog().catch(() => false);
+      this.#damage = { isFound, untilMs: nowMs + DAMAGE_RECHECK_MS };
+    }
+    return await this.#damage.isFound ? damagedCatalog(this.#options.path) : undefined;
   }
 
   async #identify(): Promise<void> {

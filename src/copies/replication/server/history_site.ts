@@ -18,6 +18,7 @@ import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
 import { BucketDestination } from "../bucket/bucket_destination.ts";
 import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
 import { type Finding, VERIFIED } from "../../../jobs/finding.ts";
+import { isUnreachable } from "../targets/check.ts";
 import type { BucketTarget, Destination } from "../targets/destination.ts";
 import { reasonOf } from "../sync/key_copier.ts";
 import type { PastStorage } from "../past/past_storage.ts";
@@ -186,7 +187,7 @@ export class HistorySite implements ServerSite {
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error;
         await (await ProgressRecord.open(store, server.id)).patch({ stateHash: undefined });
-        return { kind: "different", reason: reasonOf(error) };
+        return { kind: isUnreachable(error) ? "unverified" : "different", reason: reasonOf(error) };
       }
     });
   }

@@ -8,6 +8,7 @@ import {
   reportProblems,
 } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
+import { type CheckReport, combineChecks } from "../targets/check.ts";
 import type { ServerHealth } from "../targets/site.ts";
 import { explainOutage, type TargetReport, unknownState } from "../sync/target_report.ts";
 import type { BucketChoice, ServerTarget } from "../targets/server_target.ts";
@@ -32,6 +33,8 @@ export interface ServerTargetReport extends ProblemReport, TargetSummary, Bucket
   readonly savedAt: string | null;
   /** The time at which a restore drill last succeeded, in ISO 8601. */
   readonly provedAt: string | null;
+  /** The worst of the buckets' last checks. */
+  readonly lastCheck: CheckReport | null;
   readonly hasFailedDrill: boolean;
   /** The past of all buckets. It is absent if the copy keeps none, and none is left. */
   readonly past?: PastReport | undefined;
@@ -89,6 +92,7 @@ export function reportServerTarget(
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
     // A bucket that is newer than the last drill has no proof.
     provedAt: buckets.find(({ provedAt }) => provedAt)?.provedAt ?? null,
+    lastCheck: combineChecks(buckets),
     hasFailedDrill: buckets.some(({ hasFailedDrill }) => hasFailedDrill),
     ...reportProblems(problems),
   };

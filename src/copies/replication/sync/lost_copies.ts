@@ -89,13 +89,15 @@ export async function recordLostBucket(
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
   if (!wasWritten && isBehind && comparison?.after === undefined) return;
   const name = proofNameOf(bucket, target);
-  const { provedMs, passed = [] } = await loadProof(store, name);
-  if (provedMs !== undefined || passed.length > 0) {
-    await changeProof(
-      store,
-      name,
-      () => ({ provedMs: undefined, drilledMs: undefined, passed: [] }),
-    );
+  const { provedMs, passed = [], checks = [] } = await loadProof(store, name);
+  const isOutdated = (it: typeof checks[number]) => it.bucket === bucket && it.result === "passed";
+  if (provedMs !== undefined || passed.length > 0 || checks.some(isOutdated)) {
+    await changeProof(store, name, (proof) => ({
+      provedMs: undefined,
+      drilledMs: undefined,
+      passed: [],
+      checks: (proof.checks ?? []).filter((it) => !isOutdated(it)),
+    }));
   }
   await targets.change(
     bucket,

@@ -1,8 +1,10 @@
 /** Tells the operator how to answer a hold: by undoing each burst of changes, or by accepting. */
 
+import { acceptCommand, type AnswerKind } from "../../../base/answer.ts";
 import { type Action, describeActions, type Problem } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
+import type { Span } from "../../../jobs/clock/clock_sequence.ts";
 
 /** A time to which the bucket can return, because it precedes a burst of changes. */
 export interface Burst {
@@ -13,6 +15,11 @@ export interface Burst {
   readonly isEarlier?: boolean;
   /** Whether the last restore of the whole bucket has undone it. */
   readonly isUndone?: boolean;
+}
+
+/** The time between a mass change and its undo. A restore to that time returns the damage. */
+export interface DamagedPeriod extends Span {
+  readonly bucket: string;
 }
 
 /** A problem in the record of holds. Releases before 1.0.0-rc.3 stored no `actions`. */
@@ -31,10 +38,12 @@ interface GuidedHold {
 
 export const CHECK_ALL: readonly Action[] = [{
   label: "Check your buckets, restore what you need, and then run",
-  command: "zs3 replication accept",
+  command: acceptCommand("holds-lost"),
 }];
 const HELD_PAST =
   "Whatever the copies had is kept in their past, which does not expire until you accept the change";
+const SINGLE_FILES = "Undoing the later changes as a whole would bring the damage back, so " +
+  "find the files that you need, and restore each with its path and --at";
 const NO_PAST = "No copy keeps a past of this bucket, so the earlier content may be lost";
 
 /** Matches a stored remedy that ends with a command without quotes or parentheses. */
@@ -45,28 +54,36 @@ export function storedProblem(problem: Problem): StoredProblem {
   return { ...problem, remedy: describeActions(problem.actions) };
 }
 
-/** `all` are the unanswered holds, because accepting ends all those of a bucket. */
+/** `siblings` are the holds of the same kind and bucket, which one answer ends together. */
 export function guideHold(
   hold: GuidedHold,
-  all: readonly GuidedHold[],
+  siblings: readonly GuidedHold[],
+  damaged: readonly DamagedPeriod[] = [],
 ): Omit<Problem, "kind" | "subject"> {
   const { problem: { kind, subject: bucket, message }, bursts, reportedMs } = hold;
   if (kind === "holds-lost") return { message, actions: CHECK_ALL };
   if (kind !== "mass-change") {
-    const accept = acceptAction("To let them go, run", bucket);
+    const accept = acceptAction("To let them go, run", bucket, "unexplained-removal");
     return { message, actions: [...storedActions(hold.problem), accept] };
   }
   const hasPast = reportedMs === undefined;
   const safety = hasPast ? HELD_PAST : NO_PAST;
   const title = `Many objects in ${bucket} were overwritten or deleted`;
   const effect = hasPast ? ", and let its past expire again" : "";
-  const accept = acceptAction(`To keep ${bucket} as it is now${effect}, accept the change`, bucket);
+  const changes = siblings.length > 1 ? `all its ${siblings.length} mass changes` : "the change";
+  const accept = acceptAction(`To keep ${bucket} as it is now${effect}, accept ${changes}`, bucket);
   if (bursts === undefined) {
     return { title, message, safety, actions: [...storedActions(hold.problem), accept] };
   }
   const undone = bursts.find(({ isUndone }) => isUndone);
   const open = bursts.filter(({ isUndone }) => !isUndone);
-  const undos = open.toReversed().map((burst) => undoAction(bucket, burst, bursts, hasPast));
+  const safe = open.filter(({ undoMs }) =>
+    !damaged.some((it) => it.bucket === bucket && it.fromMs < undoMs && undoMs < it.untilMs)
+  );
+  const undos = safe.toReversed().map((burst) => undoAction(bucket, burst, bursts, hasPast));
+  if (open.some((it) => !it.isEarlier && !safe.includes(it))) {
+    undos.unshift(listAction(SINGLE_FILES, bucket));
+  }
   if (undone === undefined) {
     const several = bursts.filter(({ isEarlier }) => !isEarlier).length > 1
       ? ". The changes came in several bursts, and some may be your own work"
@@ -97,9 +114,7 @@ export function guideHold(
       actions: [...undos, accept],
     };
   }
-  const isLast = all.every((it) =>
-    it.problem.subject !== bucket || (isUndone(it) && !it.undo?.isOutdated)
-  );
+  const isLast = siblings.every((it) => isUndone(it) && !it.undo?.isOutdated);
   return {
     title: `The mass change in ${bucket} was undone${isLast ? ": only accepting remains" : ""}`,
     message: restored,
@@ -107,7 +122,7 @@ export function guideHold(
     actions: isLast
       ? [acceptAction("To end this message, accept the bucket as it is now", bucket)]
       : [{
-        label: `Answer the other problems of ${bucket} first, because accepting ends them all`,
+        label: `Answer the other mass changes of ${bucket} first, because accepting ends them all`,
       }],
   };
 }
@@ -159,7 +174,6 @@ export function listAction(label: string, bucket: string): Action {
   return { label, command: shell`zs3 restore ${bucket} --list` };
 }
 
-function acceptAction(label: string, bucket: string): Action {
-  const command = shell`zs3 replication accept ${bucket}`;
-  return { label, command, button: { kind: "accept", bucket } };
+function acceptAction(label: string, bucket: string, only: AnswerKind = "mass-change"): Action {
+  return { label, command: acceptCommand(only, bucket), button: { kind: "accept", bucket, only } };
 }

@@ -3,6 +3,7 @@
  * changes that the owner has not accepted yet. Its record outlives targets and buckets.
  */
 
+import { type Answer, isAnswered } from "../../../base/answer.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { isDiskFull } from "../../../base/disk/files.ts";
@@ -11,13 +12,18 @@ import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
-import { type ClockSequence, findUnansweredMs } from "../../../jobs/clock/clock_sequence.ts";
+import {
+  type ClockSequence,
+  findUnansweredMs,
+  TOLERANCE_MS,
+} from "../../../jobs/clock/clock_sequence.ts";
 import { ServerClock } from "../../../jobs/clock/server_clock.ts";
 import { placeRecorded, timeAtAge } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
 import {
   type Burst,
   CHECK_ALL,
+  type DamagedPeriod,
   guideHold,
   listAction,
   type StoredProblem,
@@ -56,12 +62,13 @@ export interface Hold {
 
 interface HoldsRecord {
   readonly clock?: ClockSequence | undefined;
-  /** The number of calls to `accept`, and the number of the last one that covered the clock. */
+  /** The number of calls to `accept`. */
   readonly answers: number;
-  readonly clockAnswer?: number | undefined;
   readonly held: readonly Hold[];
   /** The time up to which the holds with each `answerIdOf` are accepted. */
   readonly accepted: readonly (readonly [id: string, timeMs: number])[];
+  /** The periods of the undone mass changes, which outlast their holds. */
+  readonly damaged?: readonly DamagedPeriod[];
 }
 
 interface HoldsOptions {
@@ -87,6 +94,7 @@ const STORE_INTERVAL_MS = 12 * HOUR_MS;
  */
 export const LAPSE_MS = 7 * DAY_MS;
 const MASS_CHANGES_MAX = 10; // per bucket
+const DAMAGED_MAX = 100;
 
 export class Holds {
   readonly #options: HoldsOptions;
@@ -98,10 +106,10 @@ export class Holds {
   readonly #serverClock: ServerClock;
   /** Whether the server's clock has been compared with the one in the record. */
   #hasClock = false;
-  #clockAnswer: number | undefined;
-  #awaitsAnswer = false;
   /** The time of the last replacement in each held bucket, which may fall within a restore. */
   readonly #replacedMs = new Map<string, number>();
+  /** The last mass change that this process has reported in each bucket without a past. */
+  readonly #lastReports = new Map<string, { reportedMs: number; elapsedMs: number }>();
 
   constructor(options: HoldsOptions) {
     this.#options = options;
@@ -130,7 +138,7 @@ export class Holds {
   async update(): Promise<void> {
     const { store } = this.#options;
     await this.read();
-    const { clock: stored, clockAnswer } = this.#record;
+    const { clock: stored } = this.#record;
     if (!this.#hasClock) {
       const activeMs = await findLastActivityMs(store);
       const { nowMs = activeMs, skips = [], ahead } = stored ?? {};
@@ -140,23 +148,10 @@ export class Holds {
       const resumed = { ...stored, nowMs: isLater ? activeMs : nowMs, skips, setBackMs };
       if (nowMs > 0) this.#serverClock.adopt(resumed);
       this.#hasClock = true;
-    } else if (clockAnswer !== this.#clockAnswer) await this.#acceptClock();
-    this.#clockAnswer = clockAnswer;
+    }
     const { nowMs, isBehind } = this.clock;
     const isStale = Math.abs(nowMs - (stored?.nowMs ?? -Infinity)) > STORE_INTERVAL_MS;
     if (isStale || isBehind !== stored?.isBehind) await this.storeClock();
-  }
-
-  /** While this node's clock has a problem, looks for an answer that another node has received. */
-  async followAnswers(): Promise<void> {
-    const hasProblem = this.#serverClock.listProblems().length > 0;
-    if (hasProblem && !this.#awaitsAnswer) {
-      // An answer from before the problem does not cover it.
-      await this.read();
-      this.#clockAnswer = this.#record.clockAnswer;
-    }
-    this.#awaitsAnswer = hasProblem;
-    if (hasProblem) await this.update();
   }
 
   /** Ignores a failure, because an older stored time only delays the expiry. */
@@ -185,6 +180,10 @@ export class Holds {
       const old = same ?? own[MASS_CHANGES_MAX - 1];
       const displaced = (old?.displaced ?? 0) + Number(old !== same);
       const reportedMs = holdsPast ? undefined : this.clock.nowMs;
+      if (reportedMs) {
+        const elapsedMs = this.#options.timers.elapsed();
+        this.#lastReports.set(change.problem.subject, { reportedMs, elapsedMs });
+      }
       return [...held.filter((it) => it !== old), { ...change, displaced, reportedMs }];
     });
   }
@@ -198,14 +197,24 @@ export class Holds {
 
   /** Records the bursts that a restore has undone, by their `undoMs`. Their holds stay in force. */
   async recordUndone(bucket: string, timesMs: readonly number[], startedMs: number): Promise<void> {
+    const isFound = ({ undoMs }: Burst): boolean => timesMs.includes(undoMs);
     const mark = (hold: Hold): Hold => {
-      const bursts = hold.bursts?.map((it) => ({ ...it, isUndone: timesMs.includes(it.undoMs) }));
-      const isUndone = hold.problem.subject === bucket && bursts?.some((it) => it.isUndone);
+      if (hold.problem.subject !== bucket || !hold.bursts?.some(isFound)) return hold;
+      // An earlier verdict stands until an object is replaced.
+      const standing = hold.undo?.isOutdated === false ? hold.undo : undefined;
+      if (standing && hold.bursts.some((it) => it.isUndone && !isFound(it))) {
+        const bursts = hold.bursts.map((it) => ({ ...it, isUndone: it.isUndone || isFound(it) }));
+        return { ...hold, bursts, undo: { ...standing, endedMs: this.#options.timers.now() } };
+      }
+      const bursts = hold.bursts.map((it) => ({ ...it, isUndone: isFound(it) }));
       const isOutdated = (this.#replacedMs.get(bucket) ?? -Infinity) > startedMs;
       const undo = { startedMs, endedMs: this.#options.timers.now(), isOutdated };
-      return bursts && isUndone ? { ...hold, bursts, undo } : hold;
+      return { ...hold, bursts, undo };
     };
-    await this.#change(({ held }) => ({ held: held.map(mark) }));
+    await this.#change((old) => {
+      const held = old.held.map(mark);
+      return { held, damaged: listDamaged({ ...old, held }) };
+    });
   }
 
   /**
@@ -231,9 +240,12 @@ export class Holds {
       return;
     }
     this.#replacedMs.set(bucket, Math.max(timeMs, this.#replacedMs.get(bucket) ?? timeMs));
+    // An undo that is dated in the future was made under a wrong clock, and so came first.
+    const isBefore = (ms: number): boolean =>
+      ms < timeMs || ms > this.#options.timers.now() + TOLERANCE_MS;
     const mark = (hold: Hold): Hold => {
       const { problem, undo } = hold;
-      return problem.subject === bucket && undo && !undo.isOutdated && undo.startedMs < timeMs
+      return problem.subject === bucket && undo && !undo.isOutdated && isBefore(undo.startedMs)
         ? { ...hold, undo: { ...undo, isOutdated: true } }
         : hold;
     };
@@ -256,59 +268,59 @@ export class Holds {
     return false;
   }
 
-  /** Returns the messages of the holds that `accept` would remove for a bucket. */
-  listMessages(bucket: string): string[] {
-    return this.#list(LAPSE_MS).filter(({ problem }) => problem.subject === bucket)
-      .map(describeHold).map(({ message }) => message);
+  /** Returns the messages of the holds that `accept` would remove. */
+  listMessages(answer: Answer): string[] {
+    return this.#listAnswered(answer).map((hold) => messageOf(hold));
   }
 
   /**
-   * Removes the holds of a bucket, or all holds. Returns the messages of exactly those. `check`
-   * receives a bucket's messages in the same step, and can throw to prevent the change.
+   * Removes the holds that the answer selects. Returns the messages of exactly those. `check`
+   * receives them in the same step, and can throw to prevent the change.
    */
-  async accept(
-    bucket: string | undefined,
-    check?: (messages: string[]) => void,
-  ): Promise<string[]> {
+  async accept(answer: Answer, check?: (messages: string[]) => void): Promise<string[]> {
     await this.update();
-    const clock = bucket === undefined ? this.#serverClock.listProblems() : [];
     let ended: Hold[] = [];
     await this.#change((old) => {
-      if (bucket !== undefined) check?.(this.listMessages(bucket));
-      const held = this.#list(LAPSE_MS);
-      const answers = old.answers + 1;
-      ended = held.filter(({ problem }) => problem.subject === (bucket ?? problem.subject));
+      check?.(this.listMessages(answer));
+      ended = this.#listAnswered(answer);
       const accepted = new Map(old.accepted);
       for (const hold of ended) accepted.set(answerIdOf(hold), hold.untilMs ?? this.clock.nowMs);
       return {
-        answers,
-        clockAnswer: bucket === undefined ? answers : old.clockAnswer,
-        held: held.filter((hold) => !ended.includes(hold)),
+        answers: old.answers + 1,
+        held: this.#list(LAPSE_MS).filter(({ problem }) => !isAnswered(problem, answer)),
         accepted: [...accepted],
       };
-    }).catch(async (error) => {
-      // Only this node's clock can be answered without the shared record.
-      if (!isDiskFull(error) || bucket !== undefined || ended.length > 0) throw error;
-      await this.#acceptClock();
+    }).catch((error) => {
+      // A full disk must not fail an answer that is meant for another problem.
+      if (!isDiskFull(error) || ended.length > 0) throw error;
     });
     await this.update();
-    return [...ended.map(describeHold), ...clock].map(({ message }) => message);
+    return ended.map((hold) => messageOf(hold));
   }
 
   listProblems(lapseMs = HOUR_MS): Problem[] {
-    // A lost record of the clock does not concern the copies, which store their own sequence.
-    const clock = this.#serverClock.listProblems().filter((it) => it.kind !== "clock-record-lost");
-    return [...this.#list(lapseMs).map(describeHold), ...clock];
+    const held = this.#list(lapseMs);
+    const damaged = listDamaged(this.#record);
+    return held.map((hold) => describeHold(hold, held, damaged));
   }
 
-  async #acceptClock(): Promise<void> {
-    this.#serverClock.accept();
-    await this.#serverClock.maintain(false);
+  #listAnswered(answer: Answer): Hold[] {
+    return this.#list(LAPSE_MS).filter(({ problem }) => isAnswered(problem, answer));
   }
 
   #list(lapseMs: number): Hold[] {
     return this.#record.held.flatMap(({ next, ...hold }) => next ? [hold, next] : hold)
-      .filter(({ reportedMs: ms }) => !ms || Math.abs(this.clock.nowMs - ms) < lapseMs);
+      .filter((hold) => !this.#hasLapsed(hold, lapseMs));
+  }
+
+  /** Ignores the jumps of the clock, so that its correction ends no report. */
+  #hasLapsed({ problem, reportedMs }: Hold, lapseMs: number): boolean {
+    if (!reportedMs) return false;
+    const { clock } = this;
+    const last = this.#lastReports.get(problem.subject);
+    const isOwn = last?.reportedMs === reportedMs;
+    if (isOwn && this.#options.timers.elapsed() - last.elapsedMs < lapseMs) return false;
+    return placeRecorded(clock, reportedMs) <= timeAtAge(clock, lapseMs);
   }
 
   /** Fails closed: a damaged record may have held any bucket, so it holds all of them. */
@@ -374,15 +386,36 @@ async function findLastActivityMs(store: ObjectStore): Promise<number> {
   return lastMs;
 }
 
-function describeHold(hold: Hold, at: number, all: readonly Hold[]): Problem {
-  const { problem, displaced } = hold;
-  let { subject, message } = problem;
-  if (displaced) message += `, after ${count(displaced, "unlisted mass change")}`;
+/** Adds the periods that the record lacks, of the mass changes that are undone at present. */
+function listDamaged({ held, damaged = [] }: HoldsRecord): DamagedPeriod[] {
+  const periods = [...damaged];
+  for (const { problem: { subject: bucket }, bursts, undo } of held) {
+    const fromMs = bursts?.find((it) => it.isUndone && !it.isEarlier)?.undoMs;
+    if (fromMs === undefined || undo === undefined) continue;
+    // The first undo ends the period. A later restore only confirms it.
+    if (periods.some((it) => it.bucket === bucket && it.fromMs === fromMs)) continue;
+    periods.push({ bucket, fromMs, untilMs: undo.endedMs ?? undo.startedMs });
+  }
+  return periods.slice(-DAMAGED_MAX);
+}
+
+function messageOf({ problem: { message }, displaced }: Hold): string {
+  return displaced ? `${message}, after ${count(displaced, "unlisted mass change")}` : message;
+}
+
+function describeHold(
+  hold: Hold,
+  all: readonly Hold[],
+  damaged: readonly DamagedPeriod[],
+): Problem {
+  const { problem } = hold;
+  let { subject } = problem;
+  const siblings = all.filter((it) => idOf(it) === idOf(hold));
   // Another subject gives each further mass change its own alert.
-  const earlier = all.slice(0, at).filter((it) => idOf(it) === idOf(hold)).length;
+  const earlier = siblings.indexOf(hold);
   if (earlier > 0) subject += earlier === 1 ? " again" : ` again ${earlier}`;
-  const guide = guideHold({ ...hold, problem: { ...problem, message } }, all);
-  return { kind: problem.kind, subject, ...guide };
+  const described = { ...hold, problem: { ...problem, message: messageOf(hold) } };
+  return { kind: problem.kind, subject, ...guideHold(described, siblings, damaged) };
 }
 
 function answerIdOf(hold: Hold): string {

@@ -3,9 +3,9 @@
  * would otherwise let the content from before them expire.
  */
 
+import { acceptCommand } from "../../../base/answer.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { Log } from "../../../base/log.ts";
-import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
@@ -143,7 +143,8 @@ function describeUndone(
 ): string {
   const later = isOutdated ? ", and the changes since then are restored too" : "";
   return `${bucket}: a mass change was undone at ${new Date(endedMs).toISOString()}${later}. ` +
-    shell`To let its past expire again, start the server and run: zs3 replication accept ${bucket}`;
+    "To let its past expire again, start the server and run: " +
+    acceptCommand("mass-change", bucket);
 }
 
 /** Subtracts a millisecond, so that `--at` with the printed time precedes a change through S3. */

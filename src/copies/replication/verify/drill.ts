@@ -33,6 +33,8 @@ export interface DrillResult {
   /** The copies in the sample that could not be verified. The budget leaves others out of it. */
   readonly unverified: number;
   readonly failures: readonly UnrestorableCopy[];
+  /** The copies that another writer has replaced, which zs3 does not send again. */
+  readonly replaced: readonly UnrestorableCopy[];
   /** The failures of earlier drills whose objects still exist, but were not read back. */
   readonly unresolved: readonly UnrestorableCopy[];
   /** A note on the objects that the drill could not check. */
@@ -68,6 +70,7 @@ export async function runDrill(
   const admit = (size: number): boolean => size <= bytesLeft && (bytesLeft -= size) >= 0;
   const chosen = sample.filter(({ size }) => admit(size));
   const failures: UnrestorableCopy[] = [];
+  const replaced: UnrestorableCopy[] = [];
   const notes = tooLarge === 0 ? [] : [
     `the drill skips ${count(tooLarge, "object")} above its budget of ${formatBytes(bytesMax)}`,
   ];
@@ -83,6 +86,7 @@ export async function runDrill(
       const { key } = found;
       if (found.kind === "verified") verified++;
       else if (preventsRestore(found)) failures.push({ bucket, key, reason: found.reason });
+      else if (found.kind === "newer") replaced.push({ bucket, key, reason: found.reason });
       else {
         unverified++;
         notes.push(`${bucket}/${key}: not verified: ${found.reason}`);
@@ -111,7 +115,7 @@ export async function runDrill(
     }
   }
   const note = notes.join("; ") || undefined;
-  return { verified, unverified, failures, unresolved, note, isEarly };
+  return { verified, unverified, failures, replaced, unresolved, note, isEarly };
 }
 
 /** Samples the objects that the progress records as sent, and holds only the sample in memory. */

@@ -11,9 +11,15 @@ import { listDeletedEntries } from "../targets/deleted_entries.ts";
 import { targetIdOf } from "../targets/server_target.ts";
 import { DRILL_OBJECTS_MAX, type DrillResult, runDrill } from "./drill.ts";
 import { reasonOf } from "../sync/key_copier.ts";
+import { Account } from "../../../jobs/account.ts";
+import type { Finding } from "../../../jobs/finding.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import { judgeCheck, judgeError, type Verdict } from "../targets/check.ts";
 import {
+  addChecks,
   changeProof,
   deleteProof,
+  findLastCheck,
   loadProof,
   type Proof,
   proofNameOf,
@@ -51,9 +57,10 @@ export class Drills implements AsyncDisposable {
   readonly #background: Background;
   /**
    * The time before which the stored proof need not be read again, by the name of the proof. An
-   * entry becomes invalid when its target is added again, which changes `addedMs`.
+   * entry becomes invalid when its target is added again, which changes `addedMs`, or when the
+   * clock goes back before `readMs`.
    */
-  readonly #schedule = new Map<string, { readonly addedMs: number; readonly dueMs: number }>();
+  readonly #schedule = new Map<string, Readonly<Record<"addedMs" | "readMs" | "dueMs", number>>>();
   #running: Promise<void> | undefined;
 
   constructor(options: DrillsOptions) {
@@ -78,7 +85,7 @@ export class Drills implements AsyncDisposable {
       const isFirst = !proofs.has(name);
       const proof = proofs.get(name) ?? await loadProof(this.#options.store, name);
       proofs.set(name, proof);
-      const { provedMs } = proofSince(proof, target.addedMs);
+      const { provedMs } = proofSince(proof, target.addedMs, this.#options.timers.now());
       const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
       if (isFirst && target.serverTargetId) {
         failures.push(...await this.#listDeletedFailures(bucket, target.serverTargetId));
@@ -103,6 +110,7 @@ export class Drills implements AsyncDisposable {
       return {
         ...report,
         provedAt: provedMs === undefined ? null : new Date(provedMs).toISOString(),
+        lastCheck: findLastCheck(proof, { bucket, target }),
         hasFailedDrill: failures.length > 0,
         drillNote: proof.note,
         ...reportProblems(report.state === "off" ? [] : [...report.problemDetails, ...problems]),
@@ -119,12 +127,13 @@ export class Drills implements AsyncDisposable {
   ): Promise<void> {
     const name = proofNameOf(bucket, target);
     const found = Array.from(reasons, ([key, reason]) => ({ bucket, key, reason }));
-    await changeProof(this.#options.store, name, ({ suspects = [] }) => ({
-      provedMs: undefined,
-      passed: [],
-      suspects: [...found, ...suspects].slice(0, DRILL_OBJECTS_MAX),
+    const [first] = found;
+    const reason = first && `a restore could not read ${bucket}/${first.key}: ${first.reason}`;
+    await changeProof(this.#options.store, name, (proof) => ({
+      ...addChecks(proof, [{ bucket, target }], "restore", { result: "failed", reason }),
+      suspects: [...found, ...proof.suspects ?? []].slice(0, DRILL_OBJECTS_MAX),
     }));
-    this.#schedule.set(name, { addedMs: target.addedMs, dueMs: 0 });
+    this.#schedule.set(name, { addedMs: target.addedMs, readMs: 0, dueMs: 0 });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -151,8 +160,9 @@ export class Drills implements AsyncDisposable {
       if (first === undefined || !isOwn(first.target.serverTargetId ?? first.bucket)) continue;
       const addedMs = places.reduce((ms, { target }) => Math.min(ms, target.addedMs), Infinity);
       const known = this.#schedule.get(name);
-      if (known?.addedMs === addedMs && timers.now() < known.dueMs) continue;
-      const proof = proofSince(await loadProof(store, name), addedMs);
+      const readMs = timers.now();
+      if (known?.addedMs === addedMs && known.readMs <= readMs && readMs < known.dueMs) continue;
+      const proof = proofSince(await loadProof(store, name), addedMs, timers.now());
       const dueMs = this.#dueMsOf(proof, addedMs);
       const daily = window && proof.startedMs !== undefined
         ? windowFor(window, this.#settings.intervalMs)
@@ -160,7 +170,7 @@ export class Drills implements AsyncDisposable {
       const isDue = admits(daily, dueMs, timers.now());
       const isWaiting = daily !== undefined && !isDue && dueMs < Infinity;
       const nextMs = isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs;
-      this.#schedule.set(name, { addedMs, dueMs: nextMs });
+      this.#schedule.set(name, { addedMs, readMs, dueMs: nextMs });
       if (isDue) await this.#drill(name, places, proof);
     }
   }
@@ -168,74 +178,114 @@ export class Drills implements AsyncDisposable {
   #dueMsOf({ startedMs, drilledMs, suspects = [] }: Proof, addedMs: number): number {
     const { intervalMs } = this.#settings;
     if (intervalMs === Infinity) return Infinity;
-    const retryMs = (startedMs ?? addedMs) + Math.min(intervalMs, DRILL_RETRY_MS);
+    // A time in the future was stored under a wrong clock, and must not postpone the drill.
+    const latestMs = this.#options.timers.now() + DRILL_RETRY_MS;
+    const orLongAgo = (ms: number): number => ms > latestMs ? 0 : ms;
+    const retryMs = orLongAgo(startedMs ?? addedMs) + Math.min(intervalMs, DRILL_RETRY_MS);
     const isUrgent = drilledMs === undefined || suspects.length > 0;
-    const dueMs = Math.max(retryMs, isUrgent ? 0 : drilledMs + intervalMs);
-    // A time that was stored under a wrong clock must not postpone the drills for years.
-    return dueMs > this.#options.timers.now() + 2 * intervalMs ? 0 : dueMs;
+    return Math.max(retryMs, isUrgent ? 0 : orLongAgo(drilledMs) + intervalMs);
   }
 
   async #drill(name: string, places: readonly BucketTarget[], before: Proof): Promise<void> {
-    const suspects = [...before.failures ?? [], ...before.suspects ?? []];
+    const lost = [...before.failures ?? [], ...before.suspects ?? []];
+    const suspects = [...before.replaced ?? [], ...lost];
     const { store, sites, timers, log } = this.#options;
     const { signal } = this.#background;
     // The start is stored first, so that a server that keeps restarting does not keep downloading.
     await changeProof(store, name, () => ({ startedMs: timers.now() }));
     let result: DrillResult;
+    let state: Finding | undefined;
     try {
       result = await runDrill(places, { ...this.#settings, store, sites, suspects, signal });
-      result = await this.#addState(result, places);
+      state = await this.#readState(places, before);
     } catch (error) {
       if (signal.aborted) return;
-      log.loops?.noteError("restore drills", reasonOf(error));
-      return await changeProof(store, name, () => ({ note: reasonOf(error) }));
+      const note = reasonOf(error);
+      log.loops?.noteError("restore drills", note);
+      const verdict: Verdict = error instanceof RemoteError
+        ? judgeError(error)
+        : { result: "incomplete", reason: note };
+      const edit = (proof: Proof) => addChecks(proof, places, "drill", verdict, timers.now());
+      return await changeProof(store, name, (proof) => ({ ...edit(proof), note }));
     }
-    const { verified, unverified, note, isEarly } = result;
+    result = withState(result, state, places);
+    const { verified, note, isEarly } = result;
     for (const { bucket, key, reason } of result.failures) {
       log.notice(`the restore drill failed for ${JSON.stringify(`${bucket}/${key}`)}: ${reason}`);
     }
-    if (verified + result.failures.length === 0 && (isEarly || note === undefined)) {
+    const examined = verified + result.failures.length + result.replaced.length;
+    if (examined === 0 && (isEarly || note === undefined)) {
       const why = note ?? (isEarly ? "the target has not caught up yet" : undefined);
       return await changeProof(store, name, () => ({ note: why }));
     }
     const unresolved = result.unresolved.filter(({ key }) => key !== STATE_NAME);
-    const failures = [...result.failures, ...unresolved];
+    const failures = [...result.failures, ...unresolved.filter((it) => lost.includes(it))];
+    const replaced = [...result.replaced, ...unresolved.filter((it) => !lost.includes(it))];
     await changeProof(store, name, (proof) => {
       // A restore may have found another loss during the drill.
       const isJudged = isDeepStrictEqual(proof.suspects, before.suspects);
-      const isProved = isJudged && verified > 0 && unverified === 0 && failures.length === 0;
+      const hasStateFault = state === undefined && proof.hasStateFault === true;
+      const account = new Account();
+      for (const it of [...failures, ...replaced]) {
+        account.add("failed", it.key === STATE_NAME ? it.key : `${it.bucket}/${it.key}`, it.reason);
+      }
+      if (hasStateFault) account.add("notVerified", STATE_NAME, "they were not read back");
+      if (!isJudged) account.add("notVerified", "the copy", "a restore has found another loss");
+      if (verified === 0 || result.unverified > 0) {
+        account.add("notVerified", "the sample", note ?? "it is empty");
+      }
+      const verdict = judgeCheck(account);
+      const nowMs = timers.now();
+      // A drill covers all buckets, so it also drops the checks of the deleted ones.
       return {
-        drilledMs: timers.now(),
+        ...addChecks({ ...proof, checks: [] }, places, "drill", verdict, nowMs),
+        drilledMs: nowMs,
         failures,
+        replaced,
+        hasStateFault,
         note,
-        ...(isProved && { provedMs: timers.now() }),
+        ...(verdict.result === "passed" && { provedMs: nowMs }),
         ...(isJudged && { suspects: [] }),
       };
     });
   }
 
-  async #addState(result: DrillResult, [first]: readonly BucketTarget[]): Promise<DrillResult> {
-    const id = first?.target.serverTargetId;
-    const verdict = id === undefined ? undefined : await this.#options.sites.proveState(id);
-    if (first === undefined || verdict === undefined) return result;
-    if (verdict.kind !== "verified") {
+  /** Reads the users and settings of a whole server back, and those that have failed a check. */
+  async #readState([first]: readonly BucketTarget[], before: Proof): Promise<Finding | undefined> {
+    const { sites } = this.#options;
+    const hasFailed = before.hasStateFault || before.failures?.some((it) => it.key === STATE_NAME);
+    if (first === undefined || !(first.target.serverTargetId || hasFailed)) return undefined;
+    const found = await sites.proveState(first.target);
+    if (found !== undefined && found.kind !== "verified") {
       // An outage that began during the drill throws here, because it says nothing about the copy.
-      using destination = await this.#options.sites.open(first, this.#background.signal);
+      using destination = await sites.open(first, this.#background.signal);
       await destination.ping();
-      const failure = { bucket: first.bucket, key: STATE_NAME, reason: verdict.reason };
-      return { ...result, failures: [failure, ...result.failures] };
     }
-    // The state alone proves the copy only if there is no object to read.
-    return result.isEarly || result.note ? result : { ...result, verified: result.verified + 1 };
+    return found;
   }
 
   /** Describes drills that keep ending without a result. Empty buckets leave no note. */
   #findOverdue({ drilledMs, note }: Proof, addedMs: number): string | undefined {
-    const ageMs = this.#options.timers.now() - (drilledMs ?? addedMs);
+    // A time in the future was stored under a wrong clock, and must not hide the problem.
+    const ageMs = Math.abs(this.#options.timers.now() - (drilledMs ?? addedMs));
     const limitMs = 2 * Math.max(this.#settings.intervalMs, DRILL_RETRY_MS);
     if (note === undefined || ageMs < limitMs) return undefined;
     return `has had no restore drill for ${formatDuration(ageMs)}: ${note}`;
   }
+}
+
+function withState(
+  result: DrillResult,
+  state: Finding | undefined,
+  [first]: readonly BucketTarget[],
+): DrillResult {
+  if (first === undefined || state === undefined) return result;
+  if (state.kind !== "verified") {
+    const failure = { bucket: first.bucket, key: STATE_NAME, reason: state.reason };
+    return { ...result, failures: [failure, ...result.failures] };
+  }
+  // The state alone proves the copy only if there is no object to read.
+  return result.isEarly || result.note ? result : { ...result, verified: result.verified + 1 };
 }
 
 function describeFailures(failures: readonly UnrestorableCopy[]): string | undefined {

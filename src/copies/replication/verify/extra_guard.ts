@@ -4,7 +4,7 @@
  */
 
 import { DAY_MS } from "../../../base/quantities.ts";
-import { shell } from "../../../base/shell.ts";
+import { acceptCommand } from "../../../base/answer.ts";
 import { allVersions } from "../../../store/all_versions.ts";
 import type { Store } from "../../../store/store.ts";
 import { contains, needsAttention, type RestoreJob } from "../../restore_job.ts";
@@ -41,7 +41,7 @@ export async function findUnanswered(
   if (problem === undefined) return isCounted ? undefined : UNCOUNTED;
   return {
     reason: `${problem.message}. Restore what you need, and then run ` +
-      shell`zs3 replication accept ${bucket}`,
+      acceptCommand(problem.kind, bucket),
   };
 }
 

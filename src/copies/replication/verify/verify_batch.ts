@@ -9,19 +9,15 @@ import {
   copiesDeletions,
   findRule,
   holdsVersions,
-  isActive,
-  targetsOf,
 } from "../../../store/rules/replication_targets.ts";
-import { type DifferenceKind, preventsRestore } from "../../../jobs/finding.ts";
+import type { DifferenceKind } from "../../../jobs/finding.ts";
 import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
-import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions, sizeOf } from "../format/local_keys.ts";
 import { CHANGING, isLost, NOT_COPIED_YET, readQueue, resendLost } from "../sync/lost_copies.ts";
 import { loadKnownPast, type PastPage, verifyPastPage } from "./verify_past.ts";
 import { verifyManifest } from "./verify_manifest.ts";
 import type { TargetStore } from "../targets/target_store.ts";
 import { withMissingKeys } from "./missing_master_keys.ts";
-import { addPassed, changeProof, proofNameOf } from "../targets/proof.ts";
 import {
   batchBytesOf,
   type InspectedKey,
@@ -66,6 +62,8 @@ export interface VerifiedBatch {
   readonly pastStates?: number;
   /** The entries of the directory that the copy does not hold. Only the last step has them. */
   readonly omissions?: readonly Omission[];
+  /** The differing keys that were sent again, and are now intact. The response omits them. */
+  readonly repaired?: readonly string[];
   /** The keys whose extra copies were deleted. */
   readonly deleted?: readonly string[];
   /** Present in the last step if extra copies were to be deleted, but the target keeps them. */
@@ -103,14 +101,6 @@ interface Step {
 const TARGET_POSITION = "../";
 /** Precedes the name of a record of the past in a position. */
 const PAST_POSITION = "../../";
-/**
- * The state of `verify --read`, which is the first character of a position. FAILED is final, and
- * any other state only increases.
- */
-const NOTHING_READ = 0;
-const PASSING = 1;
-const FAILED = 2;
-const INCOMPLETE = 3; // nothing has failed, but some content could not be verified
 const EMPTY_BUCKET = { reason: "the bucket is empty on this server", isDoubt: true } as const;
 const FOREIGN = { reason: "another server or an earlier bucket copied it", isDoubt: true } as const;
 const REPAIRED = ". It was sent again, and is now intact";
@@ -126,13 +116,13 @@ const REPAIR_ATTEMPTS = 3;
 const REPAIR_START_MS_MAX = 60_000;
 const REPAIR_BYTES_PER_MS_MIN = 100;
 
-/** Has lost copies sent again. At the depth "bytes", also records the result in the proof. */
+/** Has lost copies sent again. */
 export async function verifyBatch(
   open: VerifiedTarget,
   query: VerifyQuery,
 ): Promise<VerifiedBatch> {
   const { depth, after = "", deletesExtra = false, acceptsLosses = false } = query;
-  const position = (depth === "bytes" ? after.slice(1) : after) || undefined;
+  const position = after || undefined;
   if (position === undefined) await open.store.index.expireScans?.(open.bucket);
   const pastAfter = position?.startsWith(PAST_POSITION) ? position.slice(PAST_POSITION.length) : "";
   const step = pastAfter
@@ -150,16 +140,14 @@ export async function verifyBatch(
     : undefined;
   const next = past?.next ? PAST_POSITION + past.next : step.next;
   if (next === undefined) present.push(...await verifyManifest(open, open.targets));
-  const findings = [...present, ...past?.findings ?? []];
-  const state = depth === "bytes"
-    ? await recordProof(open, { findings, next }, Number(after[0]) || NOTHING_READ)
-    : "";
+  const repaired = step.findings.filter((it) => it.isRepaired).map(({ key }) => key);
   return {
     ...(past ? tallyPast(past, present) : tally(present)),
     ...(deletesExtra && { deleted }),
     ...(deletesExtra && next === undefined && !holdsVersions(open.target) && { keepsExtras: true }),
     ...(past?.accepted?.length && { acceptedLosses: past.accepted }),
-    next: next && state + next,
+    ...(repaired.length > 0 && { repaired }),
+    next,
     deletes: copiesDeletions(open.target),
   };
 }
@@ -412,39 +400,4 @@ async function deleteExtra(
   // The replicator does not serialize this deletion, which may have hit a concurrent copy.
   await destination.copy(key, { keeping });
   return { key, ...await destination.inspect({ key, versions }, depth) };
-}
-
-/** Stores failures immediately, and a success at the end. Returns the new state of the run. */
-async function recordProof(
-  { store, bucket, target }: OpenTarget,
-  { findings, next }: Step,
-  earlier: number,
-): Promise<number> {
-  const { differences, unverified, verified } = tally(
-    findings.map((it) => it.isRepaired ? { key: it.key, kind: "verified" } : it),
-  );
-  // A key that waits for its first copy prevents a proof, but is no fault of the copy.
-  const lacking = differences.filter(preventsRestore);
-  const failures = lacking.filter(({ isPending }) => !isPending)
-    .map(({ key, reason }) => ({ bucket, key, reason }));
-  const found = unverified.length > 0 ? INCOMPLETE : verified > 0 ? PASSING : NOTHING_READ;
-  const state = lacking.length > 0 || earlier === FAILED ? FAILED : Math.max(earlier, found);
-  if (failures.length > 0 || (next === undefined && state !== FAILED)) {
-    const name = proofNameOf(bucket, target);
-    const buckets = (await store.listBuckets()).filter((it) =>
-      targetsOf(it.settings).some((other) =>
-        isActive(other) && proofNameOf(it.name, other) === name
-      )
-    ).map((it) => it.name);
-    await changeProof(store, name, (proof) => {
-      const others = (proof.failures ?? []).filter((failure) => failure.bucket !== bucket);
-      const failed = { failures: [...others, ...failures.slice(0, DRILL_OBJECTS_MAX)] };
-      if (state === FAILED || state === INCOMPLETE) {
-        return { ...failed, passed: (proof.passed ?? []).filter((it) => it.bucket !== bucket) };
-      }
-      const passed = { bucket, timeMs: Date.now(), hasObjects: state === PASSING };
-      return { ...failed, ...addPassed({ ...proof, ...failed }, passed, buckets) };
-    });
-  }
-  return state;
 }

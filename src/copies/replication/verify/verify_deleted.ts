@@ -9,6 +9,11 @@ import {
   hasKeptPast,
   listDeletedEntries,
 } from "../targets/deleted_entries.ts";
+import { Account } from "../../../jobs/account.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import { judgeCheck, judgeError, type Verdict } from "../targets/check.ts";
+import { recordCheck } from "../targets/proof.ts";
+import { enterBatch } from "./batch_account.ts";
 import type { Holds } from "../targets/holds.ts";
 import type { ServerTarget } from "../targets/server_target.ts";
 import type { ServerTargetStore } from "../targets/server_target_store.ts";
@@ -57,8 +62,14 @@ export async function verifyDeleted(
     const entry = (await listDeletedEntries(store)).find(isOwn);
     const known = entry && hasKeptPast(entry, server, copies.holds) ? { sinceMs: 0 } : {};
     const options = { isDeleted: true, known, bytesMax: batchBytesOf(server) };
+    const record = async (verdict: Verdict) =>
+      recordCheck(store, await copies.sites.listPlaces(server.url), "read", verdict);
     const page = await copies.sites.ofServer(server)
-      .usePast?.(bucket, (storage) => verifyPastPage(storage, after.slice(1), options));
+      .usePast?.(bucket, (storage) => verifyPastPage(storage, after.slice(1), options))
+      .catch(async (error) => {
+        if (error instanceof RemoteError) await record(judgeError(error));
+        throw error;
+      });
     if (page === undefined) continue;
     const batch = tallyPast(page);
     const state = batch.differences.length > 0 || after.startsWith(FAILED) ? FAILED : PASSING;
@@ -68,7 +79,16 @@ export async function verifyDeleted(
       const update = (it: DeletedEntry): DeletedEntry => isOwn(it) ? { ...it, failure } : it;
       await changeDeletedEntries(store, (all) => all.map(update));
     }
-    return { ...batch, next: page.next && state + page.next, deletes: server.copiesDeletions };
+    const verified = {
+      ...batch,
+      next: page.next && state + page.next,
+      deletes: server.copiesDeletions,
+    };
+    const account = new Account();
+    enterBatch(account, verified, (key) => `${key} of the deleted bucket ${bucket.name}`);
+    const verdict = judgeCheck(account);
+    if (verdict.result === "failed") await record(verdict);
+    return verified;
   }
   throw new S3Error("NoSuchBucket", {
     message: "The copy has no deleted bucket with this origin. The bucket may have expired.",

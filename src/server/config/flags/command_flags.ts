@@ -126,6 +126,10 @@ export const COMMAND_FLAGS = {
   "accept-losses": {
     help: "Stop reporting the records that the copy's past has lost. It implies --read.",
   },
+  "only": {
+    help: "End only the problems of this kind, such as mass-change or clock-behind.",
+    placeholder: "KIND",
+  },
   "delete-extra": {
     help:
       "Delete the copies of keys and versions that the server no longer has. With --read, it also implies --accept-losses.",

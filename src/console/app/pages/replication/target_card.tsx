@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import type { ServerTargetReport } from "../../../../copies/replication/server/server_report.ts";
 import type { TargetReport } from "../../../../copies/replication/sync/target_report.ts";
+import type { CheckReport } from "../../../../copies/replication/targets/check.ts";
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
 import { client } from "../../api/client.ts";
 import { readRules, removeRule } from "../../api/replication.ts";
@@ -30,6 +31,20 @@ const STATES: Readonly<Record<TargetReport["state"], string>> = {
   behind: "Catching up",
   down: "Interrupted",
   off: "No enabled rule",
+};
+
+const RESULTS: Readonly<Record<CheckReport["result"], string>> = {
+  passed: "Passed",
+  incomplete: "Incomplete",
+  unreachable: "Could not reach the copy",
+  failed: "Failed",
+};
+
+const EXTENTS: Readonly<Record<CheckReport["kind"], string>> = {
+  verify: "hashes only",
+  read: "all content",
+  drill: "a sample",
+  restore: "the restored files",
 };
 
 interface TargetCardProps {
@@ -114,7 +129,7 @@ function Card({ target, bucket, buckets, facts, canChange, onChange, children }:
   const remove = () => client.command("replication/remove", undefined, { query }).then(onChange);
   const shown = Object.entries({ ...factsOf(target, buckets), ...facts });
   const drillNote = buckets.find((it) => it.drillNote)?.drillNote;
-  const verify = <VerifyDialog {...{ url, hasSettings, buckets }} />;
+  const verify = <VerifyDialog {...{ url, hasSettings, buckets, onChange }} />;
   return (
     <article class="target">
       <header class="section-head">
@@ -137,6 +152,7 @@ function Card({ target, bucket, buckets, facts, canChange, onChange, children }:
       <dl>
         {shown.map(([name, value]) => <Figure key={name} {...{ name, value }} />)}
       </dl>
+      {target.lastCheck?.reason && <p class="hint">Last check: {target.lastCheck.reason}</p>}
       {drillNote && <p class="hint">Last restore drill: {drillNote}</p>}
       {children}
     </article>
@@ -144,21 +160,18 @@ function Card({ target, bucket, buckets, facts, canChange, onChange, children }:
 }
 
 function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
-  const { state, past, provedAt, hasFailedDrill, bytesPerSecond } = target;
+  const { state, past, bytesPerSecond } = target;
   const sum = (valueOf: (report: TargetReport) => number | undefined) =>
     buckets.reduce((total, report) => total + (valueOf(report) ?? 0), 0);
   const failed = sum((it) => it.failedObjects);
   const copied = sum((it) => it.copiedObjects);
   const done = sum((it) => it.firstCopy?.bytes);
   const total = sum((it) => it.firstCopy?.totalBytes);
-  const proved = provedAt
-    ? `${formatDateTime(new Date(provedAt))}, at least for a sample`
-    : "Not yet";
   return {
     State: state === "current" && failed > 0 ? "Incomplete" : STATES[state],
     ...(total > 0 && { "First copy": `${formatBytes(done)} of ${formatBytes(total)}` }),
     "Reaches back to": past ? formatTime(past.reachesBackTo) : "Keeps no past",
-    "Proved restorable": hasFailedDrill ? "No, the last check failed" : proved,
+    "Last check": describeCheck(target),
     ...(past && {
       "Keeps states for": formatKeep(target.keepMs ?? 0),
       "Size, counted daily": past.storedBytes ? formatBytes(past.storedBytes) : "Not yet",
@@ -170,6 +183,14 @@ function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
     Copied: `${counted(copied, "object")}, ${formatBytes(sum((it) => it.copiedBytes))}`,
     ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
   };
+}
+
+function describeCheck({ lastCheck, hasFailedDrill }: CardProps["target"]): string {
+  if (!lastCheck) return hasFailedDrill ? "Failed" : "None yet";
+  const { at, kind, result } = lastCheck;
+  const extent = result === "passed" ? `, ${EXTENTS[kind]}` : "";
+  const earlier = hasFailedDrill && result !== "failed" ? ". An earlier failure stands" : "";
+  return `${RESULTS[result]}: ${formatDateTime(new Date(at))}${extent}${earlier}`;
 }
 
 function formatTime(time?: string | null): string {

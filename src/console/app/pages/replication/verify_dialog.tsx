@@ -12,13 +12,15 @@ interface VerifyDialogProps {
   /** Whether the copy also holds the users and the settings. */
   readonly hasSettings: boolean;
   readonly buckets: readonly { bucket: string; url: string; origin?: string }[];
+  /** Called after the check, whose result the page shows. */
+  readonly onChange: () => void;
 }
 
 type Settings = { states?: { problem?: string }[]; deletedBuckets?: VerifyDialogProps["buckets"] };
 
 const LINES_MAX = 10;
 
-export function VerifyDialog({ url, hasSettings, buckets }: VerifyDialogProps) {
+export function VerifyDialog({ url, hasSettings, buckets, onChange }: VerifyDialogProps) {
   const submit = async ({ signal, report }: Task) => {
     const ask = <Result,>(query: object) =>
       client.readAdmin<Result>("replication/verify", signal, { ...query, read: "true" });
@@ -50,7 +52,11 @@ export function VerifyDialog({ url, hasSettings, buckets }: VerifyDialogProps) {
     throw new Error(`${text}, and found ${counted(problems.length, "problem")}.\n${lines}`);
   };
   return (
-    <TaskDialog title="Verify this copy?" action="Verify" onSubmit={submit}>
+    <TaskDialog
+      title="Verify this copy?"
+      action="Verify"
+      onSubmit={(task) => submit(task).finally(onChange)}
+    >
       <p class="key">{url}</p>
       <p>
         The server reads the copy back, and tries to repair damaged objects. A provider may charge

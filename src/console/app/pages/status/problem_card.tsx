@@ -90,15 +90,16 @@ function ActionButton(
     );
   }
   if (button.kind !== "accept") return null;
+  const { only } = button;
   const accept = ({ approval }: Consequences) => {
-    const options = { query: { bucket }, headers: { "x-zs3-approval": approval } };
+    const options = { query: { bucket, only }, headers: { "x-zs3-approval": approval } };
     return client.command("replication/accept", undefined, options).then(onChange);
   };
   const dialog = (
     <ConsequenceDialog
       title={`Accept these changes in ${bucket}?`}
       action="Accept"
-      planned={{ action: "accept", bucket }}
+      planned={{ action: "accept", bucket, only }}
       onConfirm={accept}
     >
       <p>The replaced and deleted files will expire from the copies after the usual time.</p>
