@@ -448,35 +448,38 @@ export const PROBLEM_TOPICS = {
       safety: "If a copy keeps a past, the earlier content stays there until you accept the change",
       page: "restoring",
       meaning: "An unusually large share of a bucket was overwritten or deleted.",
-      remedy: "Undo it with `zs3 restore --at`, or run `zs3 replication accept`.",
+      remedy:
+        "Undo it with `zs3 restore --at`, or run `zs3 replication accept BUCKET --only=mass-change`.",
     },
     "unexplained-removal": {
       title: "Objects are missing here, and only a copy has them",
       safety: "The copy keeps those objects until you accept their removal",
       page: "restoring",
       meaning: "Only a copy still has objects whose deletion zs3 did not see.",
-      remedy: "Restore what you need, and run `zs3 replication accept`.",
+      remedy:
+        "Restore what you need, and run `zs3 replication accept BUCKET --only=unexplained-removal`.",
     },
     "holds-lost": {
       title: "The record of unanswered mass changes was damaged",
       safety: "Nothing expires from any copy's past until you accept",
       page: "restoring",
       meaning: "The record of unanswered mass changes was damaged.",
-      remedy: "Check your buckets, and run `zs3 replication accept`.",
+      remedy: "Check your buckets, and run `zs3 replication accept --only=holds-lost`.",
     },
     "clock-behind": {
       title: "The server's clock went back",
       safety: "No data is lost. Objects may expire late, and nothing expires from the copies' past",
       page: "clocks",
       meaning: "The clock went back, which delays expiry.",
-      remedy: "Set the clock. If it is right, run `zs3 replication accept`.",
+      remedy: "Set the clock. If it is right, run `zs3 replication accept --only=clock-behind`.",
     },
     "clock-record-lost": {
       title: "The record of wrong clocks was damaged",
       safety: "No data is lost. Objects may expire late",
       page: "clocks",
       meaning: "The record of wrong clocks was damaged, which delays expiry.",
-      remedy: "Check the disk and the clock, and run `zs3 replication accept`.",
+      remedy:
+        "Check the disk and the clock, and run `zs3 replication accept --only=clock-record-lost`.",
     },
     "clock-record-unsaved": {
       title: "A wrong clock could not be recorded",
@@ -497,7 +500,8 @@ export const PROBLEM_TOPICS = {
       safety: "zs3 has not changed them, so they may end earlier or later than intended",
       page: "clocks",
       meaning: "Locked versions have dates at which the clock was in doubt.",
-      remedy: "Extend those that end too early, and run `zs3 replication accept`.",
+      remedy:
+        "Extend those that end too early, and run `zs3 replication accept BUCKET --only=misdated-locks`.",
     },
     "records-lost": {
       title: "The server's users and replication settings are missing",
@@ -512,14 +516,16 @@ export const PROBLEM_TOPICS = {
         "The buckets were rebuilt from the files on the disk, and zs3 does not write to the copies",
       page: "restoring",
       meaning: "The bucket settings and the objects' metadata were lost.",
-      remedy: "[Restore](restoring.md) them from a copy, or run `zs3 replication accept`.",
+      remedy:
+        "[Restore](restoring.md) them from a copy, or run `zs3 replication accept --only=catalog-lost`.",
     },
     "mirror-unfinished": {
       title: "A bucket comes from an incomplete mirror",
       safety: "The objects that the mirror had received are here. Others may be missing",
       page: "mirror",
       meaning: "A bucket comes from a mirror whose first copy had not finished.",
-      remedy: "Get the missing objects elsewhere, and run `zs3 replication accept`.",
+      remedy:
+        "Get the missing objects elsewhere, and run `zs3 replication accept BUCKET --only=mirror-unfinished`.",
     },
     "restore-unfinished": {
       title: "A restore did not finish",
