@@ -59,6 +59,7 @@ import {
 } from "../store/rows/object_row.ts";
 import type * as api from "../store/object_store.ts";
 import { FileReconciler } from "./objects/file_reconciler.ts";
+import { findGrown, recordUnhashed } from "./objects/growing_files.ts";
 import { FileRenames } from "./objects/file_renames.ts";
 import type { DiskNames } from "../base/disk/disk_names.ts";
 import { findDiskOutage } from "../base/disk/outages.ts";
@@ -261,6 +262,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
   async find(target: api.VersionAddress): Promise<StoredVersion<FileBlob> | undefined> {
     const { bucket, key, versionId } = target;
     const { catalog: { read }, tree } = this.#context;
+    const grown = target.pinned && await findGrown(this.#context, target);
+    if (grown !== undefined) return grown;
     const disk = tree.disks.of(bucket);
     // The kernel still has the inode of a cached object, which must not queue behind cold reads.
     if (!disk.isReady && read.hot.find(bucket, key)?.bytes === undefined) {
@@ -368,6 +371,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await disks.prefetchFolder(bucket, query.prefix);
     await this.#buckets.get(bucket);
     return await this.#listing.list(bucket, query);
+  }
+
+  recordUnhashed(target: api.KeyAddress): Promise<number | undefined> {
+    return recordUnhashed(this.#context, this.#reconciler, target);
   }
 
   expireScans(bucket: string): Promise<void> {

@@ -4,6 +4,7 @@
  * The implementations use SQLite, CASPaxos among peers, and PostgreSQL.
  */
 
+import { MiB } from "../base/limits.ts";
 import type {
   EventQueue,
   NewEvent,
@@ -93,9 +94,17 @@ export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
   readonly tree?: FolderTree;
   /** Makes the next listings read the bucket's directories, unless their times can be trusted. */
   expireScans?(bucket: string): Promise<void>;
+  /**
+   * Records and queues a new state of a file above BUSY_FILE_BYTES_MIN, and leaves its hash to the
+   * next lookup. Returns the object's time, or undefined if the file does not wait for its hash.
+   */
+  recordUnhashed?(target: api.KeyAddress): Promise<number | undefined>;
   /** Yields the recorded keys whose files are missing or were modified, and records nothing. */
   listStaleKeys?(bucket: string, prefix?: string): AsyncIterable<string>;
 }
+
+/** Above this size, background work does not read a file again after each of its changes. */
+export const BUSY_FILE_BYTES_MIN = 1 * MiB;
 
 /** The request for `KeyIndex.rename`, with the rules of S3 as callbacks. */
 export interface Rename extends Pick<api.RenameRequest, "bucket" | "from" | "to"> {

@@ -278,6 +278,17 @@ export interface VersionAddress extends KeyAddress {
    * job must compare the hash itself, because a single server does not check the bytes for it.
    */
   readonly isBackground?: boolean;
+  /** The version that a background job gets instead of a later one, if its file has only grown. */
+  readonly pinned?: PinnedObject | undefined;
+}
+
+/**
+ * A result of `KeyIndex.find`. A longer file may have been rewritten in place, so a job that reads
+ * the pinned version must compare its hash.
+ */
+export interface PinnedObject {
+  readonly info: ObjectInfo;
+  readonly blob: unknown;
 }
 
 /** A stream of chunks of any size. It throws instead of ending if it fails verification. */
@@ -401,10 +412,12 @@ export interface ListQuery {
   /** The maximum number of objects plus common prefixes. Zero yields an empty, untruncated page. */
   readonly limit: number;
   /**
-   * Whether an object may be listed with the ETag "" if its file was added externally and has not
-   * been read yet. Its size is then that of the file, even if the file is encrypted.
+   * Whether an object may be listed with the ETag "" if its file was added or changed externally
+   * and has not been read yet. Its size is then that of the file, even if the file is encrypted.
    */
   readonly skipsHashing?: boolean;
+  /** The same permission as `skipsHashing`, but only for files above BUSY_FILE_BYTES_MIN. */
+  readonly skipsLargeFiles?: boolean;
 }
 
 export type ListPosition =

@@ -14,11 +14,12 @@ import type {
   KeyAddress,
   ObjectInfo,
   ObjectMeta,
+  PinnedObject,
   VersionAddress,
 } from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
-import { findMovedCopy } from "./moved_copy.ts";
+import { findMovedCopy, findShorterCopy } from "./moved_copy.ts";
 import { needsOf } from "./object_names.ts";
 import { streamUnitsOf } from "./overlapped.ts";
 import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
@@ -65,6 +66,8 @@ interface CopyObjectOptions {
   readonly isUpdate?: boolean | undefined;
   readonly beforeReplace?: BeforeReplace | undefined;
   readonly uploads?: PartialUploads | undefined;
+  /** The state to copy if the key's file keeps growing. */
+  readonly pinned?: PinnedObject | undefined;
 }
 
 /** Copies the current version of a key. Throws RemoteError and the errors of the store. */
@@ -74,7 +77,7 @@ export async function copyObject(
   remote: RemoteBucket,
   options: CopyObjectOptions = {},
 ): Promise<CopyResult> {
-  const address = { bucket, key, isBackground: true };
+  const address = { bucket, key, isBackground: true, pinned: options.pinned };
   for (let attempt = 1;; attempt++) {
     try {
       return await attemptCopy(store, address, remote, attempt > 1, options);
@@ -196,6 +199,7 @@ async function attemptCopy(
     object,
     remote.signal,
     (sizes) => acceptsParts(remote, sizes),
+    address.pinned,
   );
   const marker = markerOf(info, origin, bytes);
   // A file that had no hash yet may have been damaged since its first copy recorded one.
@@ -204,6 +208,9 @@ async function attemptCopy(
   if (copy !== undefined) await beforeReplace?.(info);
   const mayCopy = mayBeMoved && !isResend && !isRetry;
   const moved = mayCopy ? await findMovedCopy(store, remote, info, bytes) : undefined;
+  const shorter = isResend || isRetry || moved
+    ? undefined
+    : findShorterCopy(remote, info, bytes, copy);
   // The earlier origin lets later comparisons recognize that the metadata is inherited.
   const written = inherited && copy?.marker
     ? { info: { ...info, meta: inherited }, marker: { ...marker, origin: copy.marker.origin } }
@@ -214,6 +221,7 @@ async function attemptCopy(
     bytes,
     replaces: copy?.etag,
     moved,
+    shorter,
     uploads,
   });
   return { outcome: "copied", bytes: sent };

@@ -1,4 +1,7 @@
-/** Has a target copy a moved file from its earlier key, which spares the upload. */
+/**
+ * Has a target copy the bytes that it already has, which spares their upload: a moved file under
+ * its earlier key, or the start of a file that has grown.
+ */
 
 import { EtagHash } from "../../store/etag_hash.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
@@ -30,6 +33,24 @@ export async function findMovedCopy(
     if (own === hash) return { remote, key, versionId: undefined, object };
   }
   return undefined;
+}
+
+/**
+ * Returns the copy that is being replaced, if the object may have grown from it by appends. Only
+ * the MD5 of a copied part proves that, so the target's ETags must be MD5s.
+ */
+export function findShorterCopy(
+  remote: RemoteBucket,
+  { key, size, partCount }: ObjectInfo,
+  { parts: [first] }: SourceBytes,
+  object: RemoteObject | undefined,
+): MovedCopy | undefined {
+  if (object?.marker === undefined || object.hasOpaqueEtag || object.isDamaged) return undefined;
+  const hasPart = first !== undefined && first.size <= object.size && object.size < size;
+  // A multipart upload has replaced the whole object.
+  return hasPart && partCount === undefined
+    ? { remote, key, versionId: undefined, object }
+    : undefined;
 }
 
 /** Sends a PUT as CopyObject. Returns the new ETag, or undefined if the target declines. */

@@ -18,6 +18,8 @@ import type {
   ObjectInfo,
   ObjectStore,
   OpenObject,
+  PinnedObject,
+  VersionAddress,
 } from "../../store/object_store.ts";
 import { multipartEtag } from "../../store/rules/multipart.ts";
 import { canRecordParts } from "./marker.ts";
@@ -71,10 +73,11 @@ export async function readSource(
   object: OpenObject,
   signal: AbortSignal,
   accepts: (sizes: readonly number[]) => Promise<boolean> = () => Promise.resolve(true),
+  pinned?: PinnedObject,
 ): Promise<SourceBytes> {
   const { info } = object;
   if (isBuffered(info)) return await readBuffered(object);
-  const address = { bucket: info.bucket, key: info.key, isBackground: true };
+  const address = { bucket: info.bucket, key: info.key, isBackground: true, pinned };
   const stored = info.partCount === undefined ? undefined : await store.findParts(address);
   if (stored !== undefined || info.partCount !== undefined) {
     requireUnchanged(info, await store.head(address));
@@ -107,7 +110,7 @@ export async function readSource(
       ...hashes,
       start,
       size,
-      body: { size, open: () => readRange(store, info, start, size) },
+      body: { size, open: () => readRange(store, address, info, start, size) },
     };
   });
   const isRedivided = ownSizes !== undefined && !isKept;
@@ -176,9 +179,15 @@ async function hashParts(
   }
 }
 
-async function* readRange(store: SourceStore, info: ObjectInfo, start: number, size: number): Body {
+async function* readRange(
+  store: SourceStore,
+  address: VersionAddress,
+  info: ObjectInfo,
+  start: number,
+  size: number,
+): Body {
   if (size === 0) return;
-  using object = await store.open({ bucket: info.bucket, key: info.key, isBackground: true });
+  using object = await store.open(address);
   requireUnchanged(info, object.info);
   yield* chunksOf(object.body({ start, end: start + size - 1 }));
 }

@@ -76,9 +76,10 @@ async function adapt(remote: RemoteBucket, upload: Upload): Promise<AdaptedUploa
   const underscored = entries.filter(([name]) => name.includes("_"));
   const savesNames = underscored.length > 0 && !await remote.can("hasExactNames");
   const savesTags = Object.keys(tags).length > 0 && !await remote.can("hasTags");
-  // CopyObject cannot be given a checksum, nor a multipart upload the SHA of the whole object.
+  // A copy cannot be given a checksum, nor a multipart upload the SHA of the whole object.
   const savesChecksum = checksum !== undefined &&
-    (upload.moved !== undefined || (bytes.isRedivided && checksum.type === "COMPOSITE") ||
+    ((upload.moved ?? upload.shorter) !== undefined ||
+      (bytes.isRedivided && checksum.type === "COMPOSITE") ||
       (bytes.isMultipart && !isChecksumTypeAllowed(checksum.algorithm, checksum.type)) ||
       !await remote.can("hasChecksums"));
   const kept = {

@@ -1,12 +1,14 @@
 /** Uploads an object in parts, and continues with the parts that an earlier attempt has sent. */
 
 import { hash } from "node:crypto";
+import { ignoreThrown } from "../../base/errors.ts";
 import { checksumHeaderName } from "../../base/hashes/checksum.ts";
 import type { Checksum, ObjectInfo } from "../../store/object_store.ts";
 import { copyMovedPart, type MovedCopy } from "./moved_copy.ts";
 import { Multipart } from "./multipart.ts";
 import { overlapped } from "./overlapped.ts";
 import { isInterruption, type PartialMultipart, type PartialUploads } from "./partial_uploads.ts";
+import type { RemoteRequest } from "./permissions.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import type { SourceBytes, SourcePart } from "./source_bytes.ts";
@@ -17,6 +19,8 @@ export interface UploadContent {
   /** The ETag of the object to replace, or undefined if the key must not exist. */
   readonly replaces: string | undefined;
   readonly moved?: MovedCopy | undefined;
+  /** The copy that is being replaced, if the object may start with its bytes. */
+  readonly shorter?: MovedCopy | undefined;
   /** The list that keeps an interrupted upload. Without it, that upload is aborted. */
   readonly uploads?: PartialUploads | undefined;
 }
@@ -27,7 +31,7 @@ const PARTS_IN_FLIGHT_MAX = 3;
 /** The codes of a target that no longer has the parts, as after its lifecycle rule. */
 const LOST_CODES = ["NoSuchUpload", "InvalidPart"];
 
-/** Returns the size of the parts that the target did not copy from a moved file. */
+/** Returns the size of the parts that the target did not copy from its own objects. */
 export async function uploadParts(
   remote: RemoteBucket,
   content: UploadContent,
@@ -105,15 +109,24 @@ async function findOrCreate(
   return partial;
 }
 
-/** Returns the number of bytes that the target has copied from a moved file. */
+/** Returns the number of bytes that the target has copied from its own objects. */
 async function sendMissing(
   remote: RemoteBucket,
-  { info, bytes, moved }: UploadContent,
+  { info, bytes, moved, shorter }: UploadContent,
   partial: PartialMultipart,
 ): Promise<number> {
+  let hasDiffered = false;
+  const copy = async (request: RemoteRequest, part: SourcePart): Promise<string | undefined> => {
+    if (moved !== undefined) return await copyMovedPart(moved, request, part);
+    if (!shorter || hasDiffered || part.start + part.size > shorter.object.size) return undefined;
+    // A target that cannot copy must still get the upload, which also reports any outage.
+    const etag = await copyMovedPart(shorter, request, part).catch(ignoreThrown(RemoteError));
+    hasDiffered ||= etag === undefined;
+    return etag;
+  };
   const send = async ([index, part]: [number, SourcePart]): Promise<number> => {
     const request = multipartOf(remote, partial).requestOf(index);
-    const copied = moved && await copyMovedPart(moved, request, part);
+    const copied = await copy(request, part);
     const put = {
       ...request,
       headers: integrityHeaders(part, info.meta.checksum),

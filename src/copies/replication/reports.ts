@@ -22,7 +22,8 @@ import {
   type ServerTarget,
 } from "./targets/server_target.ts";
 import type { ServerHealth } from "./targets/site.ts";
-import { longestPauseMs } from "./sync/edit_backoff.ts";
+import type { Replicator } from "./sync/replicator.ts";
+import { isBeingEdited, longestPauseMs } from "./sync/edit_backoff.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
 import {
   ASK_AGAIN,
@@ -176,7 +177,7 @@ export async function reportTargets(
       progress.outage;
     const isProbed = probe !== undefined && check?.mayWrite !== false;
     const doubt = !isProbed ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
-    const backlog = await measure(sources, queues.get(queueNameOf(each)));
+    const backlog = await measure(sources, queues.get(queueNameOf(each)), replica?.replicator);
     const isBehind = progress.isBehind || progress.hasGap === true;
     // The stored progress of an idle target lacks the folders that a search has just found changed.
     const hasBacklog = progress.hasBacklog || isOutdated ||
@@ -209,6 +210,7 @@ export async function reportTargets(
 async function measure(
   { store, timers }: ReportSources,
   queue: EventQueue | undefined,
+  replicator: Replicator | undefined,
 ): Promise<Backlog> {
   const [oldest] = queue === undefined ? [] : await store.index.listEvents(queue, 1);
   if (queue === undefined || oldest === undefined) {
@@ -221,9 +223,15 @@ async function measure(
   }
   const lagMs = Math.max(0, ageMs);
   const dueMs = timers.now() - LIMITS.replicationLagMsMax;
-  const isOverdue = lagMs > LIMITS.replicationLagMsMax &&
-    (await store.index.listEvents(queue, LIMITS.listKeysMax)).map(parseEntry)
-      .some((entry) => entry.timeMs + longestPauseMs(entry) < dueMs);
+  const events = lagMs > LIMITS.replicationLagMsMax
+    ? await store.index.listEvents(queue, LIMITS.listKeysMax)
+    : [];
+  const isOverdue = Map.groupBy(events, ({ key }) => key).entries().some(([key, ofKey]) => {
+    const entries = ofKey.map(parseEntry);
+    // A restart forgets the pauses, but not the entries that have waited for them.
+    const isPaced = replicator?.isPaced(key) || isBeingEdited(entries);
+    return entries.some((it) => it.timeMs + (isPaced ? longestPauseMs(it) : 0) < dueMs);
+  });
   return { waiting: queue.waiting, lagMs, isOverdue };
 }
 

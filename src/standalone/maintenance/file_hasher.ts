@@ -6,12 +6,14 @@
  * learns the sums of the files that have none.
  */
 
+import { LRUCache } from "lru-cache";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { msUntilNextMtime } from "../catalog/file_evidence.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
 import { hashStateOf, NOT_HASHED, withHashState } from "../../store/etag_hash.ts";
+import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { objectId } from "../../store/names.ts";
 import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
@@ -29,6 +31,9 @@ type Pace = CheckWatch["pace"];
 
 /** The length of the queue. Further files are found by another search of the catalog. */
 const QUEUED_FILES_MAX = 10_000;
+/** The time for which a growing file must rest, because its next append outdates the hash. */
+const GROWN_REST_MS = 60_000;
+const SIZES_MAX = 1000;
 
 export class FileHasher {
   readonly sweep: SumsSweep;
@@ -39,6 +44,8 @@ export class FileHasher {
   readonly #wanted = new Map<string, KeyAddress>();
   /** The remaining files without sums. Each step looks at one file or one batch of rows. */
   #withoutSums: Iterator<FileAddress | undefined> | undefined;
+  /** The last seen sizes of large files, and the times from which they count as resting. */
+  readonly #sizes = new LRUCache<string, { size: number; dueMs: number }>({ max: SIZES_MAX });
   /** Whether the catalog may have unhashed files that are not in the queue. */
   #mustSearch = true;
   #hasLearnedAll = false;
@@ -63,6 +70,7 @@ export class FileHasher {
     await this.#hashWanted(pace);
     if (this.#mustSearch) await this.#search(pace);
     for (const [id, { bucket, key }] of this.#queue) {
+      if (await this.#isGrowing(bucket, key).catch(leaveToScrub)) continue;
       this.#queue.delete(id);
       await this.hashCurrent(bucket, key, pace).catch(leaveToScrub);
       await this.#hashWanted(pace);
@@ -115,6 +123,19 @@ export class FileHasher {
   enqueue(target: KeyAddress): void {
     if (this.#queue.size >= QUEUED_FILES_MAX) this.#mustSearch = true;
     else this.#queue.set(objectId(target.bucket, target.key), target);
+  }
+
+  /** Returns whether a large file has grown since its last turn, and has not rested yet. */
+  async #isGrowing(bucket: string, key: string): Promise<boolean> {
+    const id = objectId(bucket, key);
+    const { size = 0 } = (await look(() => this.#context.tree.findFile(bucket, key)))?.stat ?? {};
+    if (size <= BUSY_FILE_BYTES_MIN) return false;
+    const last = this.#sizes.get(id);
+    const nowMs = performance.now();
+    if (last?.size === size) return nowMs < last.dueMs;
+    const hasGrown = last !== undefined && size > last.size;
+    this.#sizes.set(id, { size, dueMs: hasGrown ? nowMs + GROWN_REST_MS : 0 });
+    return hasGrown;
   }
 
   async #hashWanted(pace: Pace): Promise<void> {

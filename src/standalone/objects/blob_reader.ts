@@ -176,7 +176,8 @@ export class BlobReader {
       return read.isCurrent(blob.hot) && (isHashCompared || this.#isSameFile(blob));
     }
     const row = blob.noncurrent;
-    return row === undefined || read.findVersionAt(row.bucket, row.key, row.id)?.etag === row.etag;
+    if (row === undefined) return blob.stat === undefined || this.#isSameFile(blob);
+    return read.findVersionAt(row.bucket, row.key, row.id)?.etag === row.etag;
   }
 
   /**

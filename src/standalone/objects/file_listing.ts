@@ -45,6 +45,8 @@ import type {
 } from "../../store/object_store.ts";
 import { ListedObject, versionOf } from "../../store/rows/object_row.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
+import { recordUnhashed } from "./growing_files.ts";
+import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
@@ -266,14 +268,16 @@ export class FileListing {
       recorded.get(key) === 2 ||
       (isRepeated && this.#context.catalog.read.findObject(bucket, key)?.modified !== modifiedMs);
     const changed = [...await this.#changedFiles(bucket, found, query), ...missing]
-      .filter((it) => !unreadable.has(it.key) && !(it.etag !== "" && isRecentEnough(it)));
+      .filter((it) => !unreadable.has(it.key) && !(!awaitsHash(it, query) && isRecentEnough(it)));
     let unread = PAGE_HASH_BYTES_MAX;
     await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
       unread -= size;
       try {
         const mayRead = unread >= 0 && !deferred.has(key);
         if (!mayRead) deferred.add(key);
-        const isRecorded = await this.#reconciler.refresh(bucket, key, mayRead);
+        const isSkipped = (query.skipsHashing || query.skipsLargeFiles) &&
+          await recordUnhashed(this.#context, this.#reconciler, { bucket, key }) !== undefined;
+        const isRecorded = isSkipped || await this.#reconciler.refresh(bucket, key, mayRead);
         if (isRecorded) recorded.set(key, recorded.has(key) ? 2 : 1);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
@@ -349,7 +353,7 @@ export class FileListing {
     const now = this.#context.clock.now();
     const age = now - (this.#checkedAt.peek(id) ?? -Infinity);
     const isFresh = age >= 0 && age < Math.min(FILE_RECHECK_MS, Math.abs(now - this.reportedMs));
-    const isUnhashed = ({ etag }: ListedObject): boolean => etag === "" && !query.skipsHashing;
+    const isUnhashed = (object: ListedObject): boolean => awaitsHash(object, query);
     if (isFresh) return objects.filter(isUnhashed);
     const changed = await this.#filter(
       bucket,
@@ -372,6 +376,11 @@ export class FileListing {
     const found = tree.findFile(bucket, key);
     return found !== undefined && this.#reconciler.isUnchanged(bucket, object.file, found.stat);
   }
+}
+
+function awaitsHash({ etag, size }: ListedObject, query: ListQuery): boolean {
+  return etag === "" && !query.skipsHashing &&
+    !(query.skipsLargeFiles && size > BUSY_FILE_BYTES_MIN);
 }
 
 /** Gives an unreadable file a provisional ETag. It is not stored, so the file is hashed later. */

@@ -28,7 +28,7 @@ const RECHECK_MS = 5_000;
 
 /**
  * An object's file. With `hot` it is the current version, and is valid until the object changes.
- * With `noncurrent` it is a noncurrent version.
+ * With `noncurrent` it is a noncurrent version. With only `stat`, it starts with a pinned version.
  */
 export interface ObjectFile {
   readonly kind: "file";

@@ -3,6 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { dirname } from "node:path";
 import { runInProcess } from "../programs/run_in_process.ts";
+import type { OtherServer } from "../services/other_servers.ts";
 import { TempDir } from "../temp_dir.ts";
 import { until } from "../until.ts";
 import { untilCopied } from "./until_copied.ts";
@@ -14,10 +15,11 @@ import { ADMIN, clientOf, startSource } from "./whole_server.ts";
 
 export type LineCopy = "plain" | "encrypted" | "single-bucket";
 
-export async function openLineWorld(kind: LineCopy, hasLock = false) {
+/** Takes ownership of `behind`, the provider's storage, which is zs3 by default. */
+export async function openLineWorld(kind: LineCopy, hasLock = false, behind?: OtherServer) {
   const stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
-  const provider = stack.use(await startProviderMock());
+  const provider = stack.use(await startProviderMock([], behind));
   await createRemoteBucket(provider.direct, "copy", hasLock);
   const line = stack.use(new HomeLine(provider.url));
   const folder = `${path}/folder`;

@@ -85,11 +85,11 @@ export class BucketDestination implements Destination<RangeListing> {
   /** `before` lets the caller save an existing copy first. */
   async copy(
     key: string,
-    { mayDelete, isResend, isUpdate, uploads }: CopyOptions,
+    { mayDelete, isResend, isUpdate, uploads, pinned }: CopyOptions,
     before?: BeforeReplace,
   ): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
-    const options = { isResend, isUpdate, uploads, beforeReplace: before };
+    const options = { isResend, isUpdate, uploads, pinned, beforeReplace: before };
     const result = await copyObject(this.#store, address, this.remote, options);
     if (result.outcome !== "gone" || !mayDelete) return result;
     const isSibling = (origin: string) => this.#isSibling(origin);

@@ -5,7 +5,12 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { S3Error } from "../../../base/errors.ts";
-import type { Body, KeyAddress, ObjectInfo } from "../../../store/object_store.ts";
+import type {
+  Body,
+  ObjectInfo,
+  PinnedObject,
+  VersionAddress,
+} from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { ImportStopped } from "../../../jobs/import_contract.ts";
@@ -30,6 +35,7 @@ import {
   toRecorded,
 } from "./key_history.ts";
 import { borrowChunks } from "../../remote/source_bytes.ts";
+import { CHUNK_BYTES, chunkDigestOf } from "./send_chunks.ts";
 import { INLINE_BYTES_MAX } from "./sealed_history.ts";
 import { beginUpload, endUpload } from "./unfinished_uploads.ts";
 import { storedBytesOf } from "../../../store/etag_hash.ts";
@@ -37,7 +43,7 @@ import type { PartialUploads } from "../../remote/partial_uploads.ts";
 
 export interface HistoryWriterOptions {
   readonly store: Store<unknown>;
-  readonly address: KeyAddress;
+  readonly address: VersionAddress;
   /** The place of the ordinary copies. */
   readonly remote: RemoteBucket;
   readonly folder: HistoryFolder;
@@ -74,7 +80,7 @@ class VersionGone extends Error {}
 /** Returns the versions of a key, newest first. */
 export async function readRecorded(
   store: Store<unknown>,
-  address: KeyAddress,
+  address: VersionAddress,
   isVersioned = true,
 ): Promise<RecordedVersion[]> {
   return [...(await readVersions(store, address, isVersioned)).values()].map(toRecorded);
@@ -184,10 +190,11 @@ export class HistoryWriter {
 
   /** Checks the saved content. An update that changes nothing comes from a failed comparison. */
   async #resendLost(existing: readonly RecordedVersion[]): Promise<void> {
-    const { store, folder, uploads } = this.#options;
+    const { store, address, folder, uploads } = this.#options;
     for (const version of existing.filter(isSaved)) {
       if (await folder.hasContent(version)) continue;
-      await folder.saveContent(version, () => readStored(store, version), undefined, uploads)
+      const open = (): Body => readStored(store, version, address.pinned);
+      await folder.saveContent(version, open, undefined, uploads)
         .catch((error) => isGone(error) || Promise.reject(error));
       this.#sent.add(recordedIdOf(version));
       this.sentBytes += version.info.size;
@@ -202,7 +209,7 @@ export class HistoryWriter {
     isFirst = false,
   ): Promise<RecordedVersion> {
     if (listed.kind === "marker") return listed;
-    const { store, folder, isResend, uploads } = this.#options;
+    const { store, address, folder, isResend, uploads } = this.#options;
     const id = recordedIdOf(listed);
     const { parts, savedHash, chunkDigests } = this.#known.get(id) ?? {};
     let version: RecordedObject = { ...listed, parts, savedHash, chunkDigests };
@@ -213,7 +220,7 @@ export class HistoryWriter {
     }
     if (version.savedHash === undefined ? mustSave : isResend && !this.#sent.has(id)) {
       const copy = await this.#findCopier(listed);
-      const open = (): Body => readStored(store, listed);
+      const open = (): Body => readStored(store, listed, address.pinned);
       const isCarried = folder.isSealed && isFirst && version.savedHash === undefined &&
         storedBytesOf(listed.info).size <= INLINE_BYTES_MAX;
       if (await beginUpload(folder, version)) this.#unfinished.push(id);
@@ -232,7 +239,7 @@ export class HistoryWriter {
   /** Returns a function that spares the upload of a version which the ordinary copy has. */
   async #findCopier({ info }: RecordedObject): Promise<CopyChunk | undefined> {
     const { remote, isResend } = this.#options;
-    if (remote.isSealed && !isResend) return await this.#findMoved(info);
+    if (remote.isSealed && !isResend) return await this.#findMoved(info) ?? this.#findEarlier(info);
     // An encrypted version is saved as ciphertext, which the ordinary copy does not have.
     if (isResend || info.meta.encryption) return undefined;
     const copy = await findCopy(remote, info.key);
@@ -248,13 +255,27 @@ export class HistoryWriter {
     for (const key of store.index.moves?.listOldKeys(info) ?? []) {
       const [old] = await folder.listSaved(key);
       if (old === undefined || !await hasSavedBytes(store, info, old)) continue;
-      return async (to, start, bytes) => {
-        const isCopied = await folder.copyChunk(old, to, start);
-        if (isCopied) this.sentBytes -= Math.min(bytes.length, Math.max(0, info.size - start));
-        return isCopied;
-      };
+      return this.#copierFrom(old, info);
     }
     return undefined;
+  }
+
+  /** Returns a function that copies the chunks which the key's previous content starts with. */
+  #findEarlier(info: ObjectInfo): CopyChunk | undefined {
+    const old = this.#recorded.find(isSaved);
+    if (old === undefined || info.size <= CHUNK_BYTES) return undefined;
+    const copy = this.#copierFrom(old, info);
+    return async (to, start, bytes) =>
+      old.chunkDigests?.[start / CHUNK_BYTES] === chunkDigestOf(bytes) &&
+      await copy(to, start, bytes);
+  }
+
+  #copierFrom(old: RecordedObject, { size }: ObjectInfo): CopyChunk {
+    return async (to, start, bytes) => {
+      const isCopied = await this.#options.folder.copyChunk(old, to, start);
+      if (isCopied) this.sentBytes -= Math.min(bytes.length, Math.max(0, size - start));
+      return isCopied;
+    };
   }
 
   /**
@@ -326,9 +347,13 @@ function needsHistory(
 }
 
 /** The chunks share a buffer, which suits `saveContent` because it copies each one. */
-async function* readStored(store: Store<unknown>, version: RecordedObject): Body {
+async function* readStored(
+  store: Store<unknown>,
+  version: RecordedObject,
+  pinned: PinnedObject | undefined,
+): Body {
   const { bucket, key, versionId = NULL_VERSION } = version.info;
-  using object = await store.openStored({ bucket, key, versionId, isBackground: true });
+  using object = await store.openStored({ bucket, key, versionId, pinned, isBackground: true });
   if (recordedIdOf({ kind: "object", info: object.info }) !== recordedIdOf(version)) {
     throw new VersionGone();
   }

@@ -9,6 +9,7 @@ import type {
   ListedVersionEntry,
   ObjectInfo,
   ObjectStore,
+  VersionAddress,
   VersionQuery,
 } from "../../../store/object_store.ts";
 import {
@@ -104,17 +105,25 @@ export function sizeOf({ versions }: LocalKey): number {
   return versions.values().reduce((sum, it) => sum + (it.kind === "object" ? it.info.size : 0), 0);
 }
 
-/** Returns all versions of a key if `isVersioned`, or else only the newest one. */
+/**
+ * Returns all versions of a key if `isVersioned`, or else only the newest one. The pinned version
+ * takes the place of the current one, if that is a longer state of its file.
+ */
 export async function readVersions(
   store: Store<unknown>,
-  { bucket, key }: KeyAddress,
+  { bucket, key, pinned }: Pick<VersionAddress, "bucket" | "key" | "pinned">,
   isVersioned: boolean,
 ): Promise<Versions> {
   if (!isVersioned) {
-    const current = await store.index.find({ bucket, key });
+    const current = await store.index.find({ bucket, key, pinned });
     return new Map(current && [[versionIdOf(current.info), current]]);
   }
-  return await readAllVersions(store, { bucket, key });
+  const all = await readAllVersions(store, { bucket, key });
+  const [current, ...older] = all;
+  const { info } = current?.[1].kind === "object" ? current[1] : {};
+  if (pinned === undefined || info === undefined || info.size <= pinned.info.size) return all;
+  const found = await store.index.find({ bucket, key, pinned });
+  return found?.info === pinned.info ? new Map([[versionIdOf(found.info), found], ...older]) : all;
 }
 
 export async function readAllVersions(

@@ -38,7 +38,7 @@ export interface KeyMirroring extends Omit<CopyOptions, "keeping"> {
 /** Throws the first failure, but only after it has copied the versions that it can. */
 export async function mirrorKey(address: KeyAddress, options: KeyMirroring): Promise<CopyResult> {
   const { source, mirror, isVersioned, isDeleted = () => false, isResend } = options;
-  const versions = await readVersions(source, address, isVersioned);
+  const versions = await readVersions(source, { ...address, pinned: options.pinned }, isVersioned);
   const copies = await mirror.readVersions(address, isVersioned);
   const [current] = versions.values();
   const next = current?.kind === "object" ? current.info : undefined;
@@ -141,7 +141,7 @@ async function addVersion(version: Version, options: KeyMirroring): Promise<numb
   if (version.kind === "marker") return await mirror.addMarker(version.info).then(() => 0);
   try {
     using _admitted = await admit?.(version.info);
-    const address = addressOf(version);
+    const address = { ...addressOf(version), pinned: options.pinned };
     if (await linkMoved(version.info, options)) return 0;
     const isMultipart = version.info.partCount !== undefined;
     const parts = isMultipart ? await source.findParts(address) : undefined;

@@ -126,7 +126,7 @@ export class HistoryDestination implements Destination<Listing> {
     const { mayDelete = false, isDeleted = () => false, isResend = false, keeping } = options;
     const { store, root, copiesDeletions } = this.#options;
     const bucket = await this.#findBucket();
-    const address = { bucket: bucket.name, key };
+    const address = { bucket: bucket.name, key, pinned: options.pinned };
     const storage = new RemotePast(root, this.#ordinary.remote, bucket);
     const keep = keeping &&
       ((next?: ObjectInfo) => keepPast(storage, { key, next, isDestructive: true }, keeping));

@@ -202,7 +202,7 @@ export class SealedDestination implements Destination<Listing> {
       isResend,
       folder: storage.folder,
       uploads: options.uploads,
-      address: { bucket: bucket.name, key },
+      address: { bucket: bucket.name, key, pinned: options.pinned },
       copiesDeletions: mayDelete || copiesDeletions(target),
       isVersioned: bucket.versioning !== undefined,
       describeCopy: () => Promise.resolve(undefined),

@@ -1,7 +1,8 @@
 /**
  * Discovers files that were changed by hand. Looking up a key or listing a prefix makes the store
  * compare its catalog with those files, and the store queues every file that is new or changed. A
- * search reads only what the watcher has named, unless the watcher may have missed something.
+ * search reads only what the watcher has named, unless the watcher may have missed something. It
+ * leaves the hash of a large file that is new or has another size to the file's copy.
  */
 
 import { eachLimited, yieldToEventLoop } from "../../../base/async/concurrency.ts";
@@ -9,7 +10,7 @@ import { sleep } from "../../../base/async/timers.ts";
 import { count } from "../../../base/quantities.ts";
 import type { Omission } from "../../../store/folder_tree.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
-import type { ListPosition } from "../../../store/object_store.ts";
+import type { KeyAddress, ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
 import type { FileChanges, SearchCursor, SearchScope, WatchGap } from "../../../store/key_index.ts";
@@ -246,7 +247,7 @@ export class FileScan {
     const keys = [...new Set([...named, ...links.keys()])].filter((key) => findRule(target, key));
     await eachLimited(keys, LOOKUP_CONCURRENCY, async (key) => {
       signal.throwIfAborted();
-      const found = await store.index.find({ bucket, key }).catch(async () => {
+      const modifiedMs = await findModifiedMs(store.index, { bucket, key }).catch(async () => {
         // A listing tolerates a file that is unreadable or keeps changing, but no outage.
         await store.list(bucket, {
           prefix: key,
@@ -255,7 +256,6 @@ export class FileScan {
           after: { kind: "start" },
         });
       });
-      const modifiedMs = found?.kind === "object" ? found.info.modifiedMs : undefined;
       if (!links.has(key) || links.get(key)?.modifiedMs === modifiedMs) return;
       this.#folders.noteChanged({ trees: [], parents: [folderPrefixOf(key)] });
     });
@@ -265,6 +265,17 @@ export class FileScan {
     const restMs = REST_MS_PER_KEY * this.#keyCount;
     return isKnown ? restMs / 10 : Math.max(REST_MS_MIN, restMs);
   }
+}
+
+/** Records the key's file, and returns the time of its object. */
+async function findModifiedMs(
+  index: ScanContext["store"]["index"],
+  address: KeyAddress,
+): Promise<number | undefined> {
+  const unhashedMs = await index.recordUnhashed?.(address);
+  if (unhashedMs !== undefined) return unhashedMs;
+  const found = await index.find(address);
+  return found?.kind === "object" ? found.info.modifiedMs : undefined;
 }
 
 /** Walks the folders, because a listing silently skips an unreadable folder or an invalid name. */
@@ -284,7 +295,7 @@ async function findLeftOut(context: ScanContext): Promise<LeftOut | undefined> {
 /** Returns the number of keys. */
 async function listAll({ store, bucket, signal }: ScanContext, prefix: string): Promise<number> {
   let keyCount = 0;
-  const query = { prefix, delimiter: "", limit: SCAN_BATCH };
+  const query = { prefix, delimiter: "", limit: SCAN_BATCH, skipsLargeFiles: true };
   for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
     signal.throwIfAborted();
     const page = await store.list(bucket, { ...query, after });

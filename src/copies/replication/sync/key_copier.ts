@@ -27,7 +27,9 @@ import {
   SOURCE_MISSING,
 } from "../../../store/rules/replication_targets.ts";
 import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
-import type { OpenTarget } from "../targets/destination.ts";
+import type { CopyResult } from "../../remote/copy_object.ts";
+import type { PinnedObject, VersionAddress } from "../../../store/object_store.ts";
+import type { CopyOptions, OpenTarget } from "../targets/destination.ts";
 import {
   type DirtyKey,
   type Failure,
@@ -82,6 +84,8 @@ interface Arrival {
 /** The number of listed uploads beyond which a failed one is deleted instead of kept. */
 const UPLOADS_MAX = 200;
 const ARRIVALS_MAX = 50_000;
+/** The errors for bytes that differ from their hash, here and on the target. */
+const MISMATCH_CODES = ["SourceDamaged", "BadDigest"];
 const NOT_OWN = "this node is no longer responsible for the bucket";
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
   "get that one with zs3 restore BUCKET/KEY --from=TARGET --to=DIR, and upload the right one";
@@ -356,7 +360,7 @@ export class KeyCopier {
   }
 
   async #transfer({ key, kind, isDamaged, removals = [], ...timing }: DirtyKey): Promise<void> {
-    const { store, bucket, target, destination, progress } = this.#context;
+    const { store, bucket, target, progress } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
     const { past: usage } = progress;
@@ -371,7 +375,8 @@ export class KeyCopier {
     const isGone = isFollowed && isLost === true && !await this.#exists(key);
     // Any other missing file may have been lost, so its copy stays and only the absence is dated.
     if (kind === "missing" && !isGone) return keeping && await this.#recordMissing(key, keeping);
-    if (keeping && !isGone) await this.#recordArrival(key, kind, keeping);
+    const pinned = kind === "delete" || isGone ? undefined : await this.#pin(key);
+    if (keeping && !isGone) await this.#recordArrival({ bucket, key, pinned }, kind, keeping);
     const mayDelete = (kind === "delete" || isGone) && rule.copiesDeletions;
     // Without versioning, all writes share one id, so only the last change counts.
     const namesVersions = (mayDelete || removals.length > 0) &&
@@ -379,21 +384,42 @@ export class KeyCopier {
     const isDeleted = namesVersions ? matchRemovals(removals, isFollowed) : () => mayDelete;
     const isUpdate = kind === "update";
     const options = { mayDelete, isDeleted, isResend: isDamaged === true, isUpdate, keeping };
-    const { outcome, bytes } = await destination.copy(key, { ...options, uploads: this.uploads });
+    const { outcome, bytes } = await this.#copy(key, { ...options, uploads: this.uploads, pinned });
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
   }
 
+  /** Returns the key's object, if the server has files that can grow while they are copied. */
+  async #pin(key: string): Promise<PinnedObject | undefined> {
+    const { store: { index }, bucket } = this.#context;
+    // The copy meets any error again, and knows which ones to tolerate.
+    const found = index.tree && await index.find({ bucket, key }).catch(() => {});
+    return found?.kind === "object" ? found : undefined;
+  }
+
+  /** Copies the key, and starts again if its pinned file was rewritten instead of appended to. */
+  async #copy(key: string, options: CopyOptions): Promise<CopyResult> {
+    const { destination } = this.#context;
+    try {
+      return await destination.copy(key, options);
+    } catch (error) {
+      const isMismatch = error instanceof RemoteError && MISMATCH_CODES.includes(error.code);
+      const pinned = isMismatch && options.pinned ? await this.#pin(key) : undefined;
+      if (pinned === undefined || pinned.info.etag === options.pinned?.info.etag) throw error;
+      return await destination.copy(key, { ...options, pinned });
+    }
+  }
+
   /** Dates a new key after the first copy, unless the time of its object is known to do that. */
-  async #recordArrival(key: string, kind: ChangeKind, keeping: Keeping): Promise<void> {
-    const { store, bucket, destination, progress, holds } = this.#context;
+  async #recordArrival(address: VersionAddress, kind: ChangeKind, keeping: Keeping): Promise<void> {
+    const { store, destination, progress, holds } = this.#context;
     const { changesMs = [], unqueuedMs } = keeping;
     const firstMs = Math.min(unqueuedMs ?? Infinity, ...changesMs);
     const completeMs = progress.past?.coverage?.completeMs ?? Infinity;
     // A sync without any time replaces a lost copy.
     if (firstMs === Infinity || firstMs < completeMs || (kind === "update" && !unqueuedMs)) return;
-    const found = await store.index.find({ bucket, key });
+    const found = await store.index.find(address);
     if (found?.kind !== "object") return;
     const { clock } = holds;
     const { modifiedMs, arrivedMs } = found.info;

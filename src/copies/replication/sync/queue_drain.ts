@@ -36,6 +36,10 @@ const REPLICATION_LARGE_WAITING_MAX = 256;
 export const REPLICATION_LARGE_BYTES_MIN = 1 * MiB;
 /** The rest after a sweep for each key that waits for a search, which every sweep reads again. */
 const WAITING_KEY_REST_MS = 0.05;
+/** The number of searches for which a new file that keeps growing waits, in case it ends soon. */
+const GROWING_SEARCHES_MAX = 10;
+/** The number of entries of a paused key from which the redundant ones are removed. */
+const PAUSED_ENTRIES_MAX = 16;
 /** A change that lies further in the future was dated by a wrong clock. */
 export const CLOCK_SKEW_MS_MAX = 3_600_000;
 
@@ -121,6 +125,11 @@ export class QueueDrain {
     }
   }
 
+  /** Returns whether the key changes so often that its copies are spaced out. */
+  isPaced(key: string): boolean {
+    return this.#backoff.has(key);
+  }
+
   /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
   async updateSyncedTime(): Promise<void> {
     const { progress, timers } = this.#options;
@@ -159,7 +168,7 @@ export class QueueDrain {
       );
       for (const [key, ofKey] of Map.groupBy(idle, ({ key }) => key)) {
         if (this.#isLeftToComparison(ofKey)) this.#finished.push(...ofKey);
-        else if (this.#awaitsSearch(ofKey)) waiting.add(key);
+        else if (this.#awaitsSearch(key, ofKey)) waiting.add(key);
         else if (this.#awaitsOldKey(key, ofKey)) postponed.add(key);
         else if (this.#backoff.has(key)) edited.getOrInsert(key, []).push(...ofKey);
         else hasStarted = await this.#start(key, ofKey);
@@ -172,10 +181,28 @@ export class QueueDrain {
       const isDue = events.some((it) => scan?.isUrgent(it)) ||
         this.#backoff.isDue(key, events.map(parseEntry), timers.elapsed());
       if (isDue && !waiting.has(key)) hasStarted = await this.#start(key, events);
+      else if (events.length >= PAUSED_ENTRIES_MAX) await this.#removeRedundant(events);
     }
     this.#postponed = postponed;
     this.#waiting = waiting;
     return hasStarted;
+  }
+
+  /**
+   * Removes the entries that add nothing to their neighbors, because every sweep would read them
+   * again. The past needs only the first and the last time of a key's changes.
+   */
+  async #removeRedundant(events: readonly QueuedEvent[]): Promise<void> {
+    const entries = events.map(parseEntry);
+    const redundant = events.filter((_, at) => {
+      const [before, entry, after] = [entries[at - 1], entries[at], entries[at + 1]];
+      // The first two entries remain, so that one of them shows whether an object was replaced.
+      return at > 1 && entry !== undefined && (entry.kind === "write" || isDiscovery(entry)) &&
+        entry.unseenMs === undefined && before?.kind === entry.kind && after?.kind === entry.kind;
+    });
+    if (redundant.length >= PAUSED_ENTRIES_MAX / 2) {
+      await this.#options.store.index.removeEvents(redundant);
+    }
   }
 
   /** Lets the old key of a move go first, because its sync covers both keys with fewer lookups. */
@@ -194,11 +221,14 @@ export class QueueDrain {
   }
 
   /** Returns whether the key may be one half of a move, whose other half only a search can find. */
-  #awaitsSearch(events: readonly QueuedEvent[]): boolean {
+  #awaitsSearch(key: string, events: readonly QueuedEvent[]): boolean {
     const { scan, progress } = this.#options;
-    for (const event of events) {
+    for (const [at, event] of events.entries()) {
       const entry = parseEntry(event);
       if (entry.kind !== "missing" && !isDiscovery(entry)) continue;
+      // Each search finds a growing file changed again, so it would wait forever.
+      const mayBeGrowing = at > 0 && entry.kind === "found";
+      if (mayBeGrowing && this.#hasWaitedEnough(key, events)) continue;
       const mustWait = entry.kind === "missing" || entry.size > REUSED_BYTES_MIN;
       if (!mustWait && progress.comparedMs === 0) continue;
       const mayWait = mustWait || scan?.pairsSoon === true;
@@ -211,9 +241,15 @@ export class QueueDrain {
     return false;
   }
 
+  #hasWaitedEnough(key: string, events: readonly QueuedEvent[]): boolean {
+    const [first] = events;
+    return events.length >= GROWING_SEARCHES_MAX || this.#backoff.has(key) ||
+      (first !== undefined && this.#options.scan?.isUrgent(first) === true);
+  }
+
   /** Waits for a free slot, and then copies the key in the background. */
   async #start(key: string, events: readonly QueuedEvent[]): Promise<true> {
-    const { copier, background, progress, timers, signal } = this.#options;
+    const { copier, background, progress, scan, timers, signal } = this.#options;
     const entries = events.map(parseEntry);
     const dirty = mergeEntries(key, entries);
     if (entries.some((it) => it.kind === "found" && !isDiscovery(it))) {
@@ -232,7 +268,8 @@ export class QueueDrain {
         this.#busy.delete(key);
         return;
       }
-      this.#backoff.noteCopy(key, entries.at(-1), timers.elapsed());
+      // In a cluster, nothing grows in place, and a wait on another node could not end a pause.
+      if (scan !== undefined) this.#backoff.noteCopy(key, entries, timers.elapsed());
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
       // A recorder would count the object as unsent for as long as its entries are queued.

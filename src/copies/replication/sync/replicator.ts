@@ -89,6 +89,11 @@ export class Replicator implements AsyncDisposable {
     return this.#options.progress;
   }
 
+  /** Returns whether the key changes so often that its copies are spaced out. */
+  isPaced(key: string): boolean {
+    return this.#drain.isPaced(key);
+  }
+
   /** Makes a new manifest of objects due, because a restore takes a later deletion for a loss. */
   renewManifest(): void {
     this.#options.progress.manifestMs &&= 0;

@@ -22,6 +22,7 @@ import type { RemoteRequest } from "../../remote/permissions.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { Horizon } from "../past/retention.ts";
 import type { CopyReader } from "../past/copy_reader.ts";
+import type { PinnedObject } from "../../../store/object_store.ts";
 import type { PartialUploads } from "../../remote/partial_uploads.ts";
 
 /** One target of one bucket. */
@@ -48,6 +49,8 @@ export interface CopyOptions {
   /** The settings with which the replaced state is kept in the copy's past. */
   readonly keeping?: Keeping | undefined;
   readonly uploads?: PartialUploads | undefined;
+  /** The state to copy if the key's file keeps growing. */
+  readonly pinned?: PinnedObject | undefined;
 }
 
 /** Disposing of a destination aborts its operations. */
