@@ -219,17 +219,18 @@ export class FileReconciler implements Disposable {
   ): Promise<Exclude<Located, { kind: "stale" }>> {
     let isRecorded = false;
     for (let round = 1; round <= REFRESHES_MAX; round++) {
-      // The first refresh may have begun before this call, and so have missed earlier appends.
-      const located = await look(() => this.locate(bucket, key, isRead && isRecorded && round > 2));
+      const located = await look(() => this.locate(bucket, key, isRead && isRecorded));
       if (located.kind !== "stale") return located;
       // A missing directory says nothing about its files. The caller reports the bucket's state.
       if (!await look(() => this.#context.folders.exists(bucket))) return ABSENT;
+      // A refresh that has begun before this call may have missed earlier appends.
+      const isEarlier = round === 1 && this.#refreshing.has(objectId(bucket, key));
       const refreshing = waitAtMost(systemTimers, REFRESH_WAIT_MS_MAX, this.refresh(bucket, key));
       const outcome = await refreshing.catch(async (error) => {
         throw await look(() => this.#context.tree.explainReadError({ bucket, key }, error));
       });
       if (outcome === undefined) throw new S3Error("SlowDown", { message: STILL_COMPARING });
-      isRecorded = outcome;
+      isRecorded = outcome && !isEarlier;
     }
     throw new S3Error("SlowDown", {
       message: "The object's file is being changed by another program; try again.",
