@@ -15,6 +15,9 @@ import {
 
 type Schema = Readonly<Record<string, unknown>>;
 
+/** An entry of `replicate`, whose timetable has a comma after each time. */
+const TIMETABLE_ITEM = "^(?:[^,]|:[0-9][0-9],)+$";
+
 /** Returns a JSON Schema 2020-12 document. */
 export function configSchema(): Schema {
   const names = FLAG_NAMES.filter(isFileFlag);
@@ -56,7 +59,10 @@ function typeOf(name: FlagName): Schema {
       return {
         anyOf: [
           { type: "string", minLength: 1 },
-          { type: "array", items: { type: "string", pattern: "^[^,]+$" } },
+          {
+            type: "array",
+            items: { type: "string", pattern: name === "replicate" ? TIMETABLE_ITEM : "^[^,]+$" },
+          },
         ],
       };
     case undefined:

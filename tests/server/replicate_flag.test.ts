@@ -32,3 +32,12 @@ Deno.test("--replicate refuses bad entries without quoting them", () => {
     assert(!message.includes("s3/cr"), message);
   }
 });
+
+Deno.test("the commas of a timetable do not separate targets", () => {
+  const timetable = "07:00,128K Sat-23:00,off";
+  const text = `a=/one;bandwidth=${timetable},b=/at-12:00,c=/two;bandwidth=${timetable};keep=1d`;
+  assertEquals(
+    parseReplicate(text).map((it) => [it.bucket, it.bytesPerSecond, it.timetable]),
+    [["a", 131072, timetable], ["b", undefined, undefined], ["c", 131072, timetable]],
+  );
+});

@@ -1,5 +1,11 @@
 /** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
 
+import {
+  type Bandwidth,
+  bandwidthOf,
+  findBandwidth,
+  TIMETABLE_FORM,
+} from "../../base/bandwidth.ts";
 import { describeFallbacks, describeLock } from "../../copies/remote/capabilities.ts";
 import { parseAnswer } from "../../base/answer.ts";
 import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
@@ -316,12 +322,26 @@ function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetS
     secretKey: fields.string("secretKey") ?? "",
     sessionToken: fields.string("sessionToken"),
     region: fields.string("region") ?? old?.region,
-    bytesPerSecond: (fields.integer("bytesPerSecond", 0) ?? old?.bytesPerSecond) || undefined,
+    ...parseBandwidth(fields) ?? bandwidthOf(old ?? {}),
     keepMs: fields.integer("keepMs", 0),
     rules: chooseRules(old?.rules ?? [], prefix, copiesDeletions),
   };
   fields.refuseOthers();
   return spec;
+}
+
+/** Returns undefined if the body names no limit. A timetable takes precedence over a rate. */
+function parseBandwidth(fields: Fields): Bandwidth | undefined {
+  const bytesPerSecond = fields.integer("bytesPerSecond", 0);
+  const timetable = fields.string("timetable");
+  if (timetable === undefined) {
+    return bytesPerSecond === undefined
+      ? undefined
+      : { bytesPerSecond: bytesPerSecond || undefined };
+  }
+  const bandwidth = findBandwidth(timetable);
+  if (bandwidth === undefined) throw invalidArgument(`timetable must be ${TIMETABLE_FORM}.`);
+  return bandwidth;
 }
 
 async function verifyTarget(

@@ -225,7 +225,9 @@ function listNames(buckets: readonly string[]): string {
 
 function listRow(
   bucket: string,
-  { url, bytesPerSecond, isDeclared, keepMs, expiresRemovals }: TargetReport | ServerTargetReport,
+  { url, bytesPerSecond, timetable, isDeclared, keepMs, expiresRemovals }:
+    | TargetReport
+    | ServerTargetReport,
   { prefix, copiesDeletions, isEnabled }: Omit<TargetReport["rules"][number], "id" | "priority">,
   remarks: readonly (string | false)[],
 ): string[] {
@@ -235,7 +237,7 @@ function listRow(
     url,
     prefix || "(all)",
     keepMs && expiresRemovals ? `kept ${formatKeep(keepMs)}` : deletions,
-    bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited",
+    timetable ?? (bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited"),
     [isDeclared && "from the configuration", !isEnabled && "disabled", ...remarks].filter(Boolean)
       .join(", "),
   ];

@@ -1,5 +1,6 @@
 /** A bucket on another S3 server, or a prefix in it. Keys are relative to that prefix. */
 
+import type { Bandwidth } from "../../base/bandwidth.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
 import type { KeyAddress, Tags } from "../../store/object_store.ts";
@@ -38,9 +39,8 @@ export interface RemoteTarget extends Credentials {
   readonly outageRetries?: OutageRetries | undefined;
 }
 
-export interface RemoteOptions {
-  /** The limit on the rate at which object bytes are sent. */
-  readonly bytesPerSecond?: number | undefined;
+/** The bandwidth limits the rate at which object bytes are sent. */
+export interface RemoteOptions extends Bandwidth {
   /** The clock of that limit. */
   readonly timers?: Timers;
   /** A signal that has the same effect as disposing. */
@@ -79,7 +79,7 @@ export class RemoteBucket implements Disposable {
   constructor(target: RemoteTarget, options: RemoteOptions = {}) {
     const { bytesPerSecond, timers = systemTimers, signal, sharesWith: other } = options;
     const { origin, bucket, prefix } = parseTargetUrl(target.url);
-    const own = bytesPerSecond === undefined ? undefined : new Throttle(bytesPerSecond, timers);
+    const own = bytesPerSecond === undefined ? undefined : new Throttle(options, timers);
     const throttle = other === undefined ? own : other.client.throttle;
     // Only a condition can prove that a server has applied a write after the previous one.
     const reordersWrites = () => this.knowledge.lacks("hasConditions");

@@ -316,7 +316,7 @@ export class S3Client implements Disposable {
     const { body } = request;
     const size = typeof body !== "object" ? undefined : "size" in body ? body.size : body.length;
     await pacing.wait(request, this.#reordersWrites(), signal);
-    using _slot = size === undefined ? undefined : await this.throttle?.slots.acquire(1, signal);
+    using _slot = size === undefined ? undefined : await this.throttle?.admit(signal);
     using turn = size === undefined ? undefined : await uplink.admit(size, signal);
     if (size !== undefined) {
       // A refusal may have arrived while the upload waited for its turn.

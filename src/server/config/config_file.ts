@@ -10,6 +10,7 @@ import {
   isSwitch,
   parserOf,
 } from "./flags/flags.ts";
+import { LIST_SEPARATOR } from "./flags/values.ts";
 import { findNearest } from "./nearest.ts";
 import { UsageError } from "./usage_error.ts";
 import { checkJsonSyntax, JsonError, lineAt } from "../../base/json_syntax.ts";
@@ -92,7 +93,9 @@ function findText(name: FlagName, value: unknown): string | undefined {
   }
   if (json?.kind === "object") return JSON.stringify(value);
   if (json?.kind !== "list" || !Array.isArray(value)) return undefined;
-  const isList = value.every((item) => typeof item === "string" && !/[,\n]/.test(item));
+  const isList = value.every((item) =>
+    typeof item === "string" && !item.includes("\n") && !LIST_SEPARATOR.test(item)
+  );
   return isList ? value.join(",") : undefined;
 }
 

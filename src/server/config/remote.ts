@@ -22,7 +22,9 @@ export interface RemoteConfig {
   readonly keepMs?: number;
   /** Whether a mirror may start again on an empty disk. */
   readonly takesOver?: boolean | undefined;
+  /** The limit, or 0 to remove it. */
   readonly bytesPerSecond: number | undefined;
+  readonly timetable?: string | undefined;
 }
 
 /** Returns undefined without `--all`. Throws UsageError. */
@@ -74,8 +76,15 @@ function parseMirror(path: string, settings: Settings, mayDetach: boolean): Remo
     copiesDeletions: true,
     ...(settings.value("take-over") && { takesOver: true }),
     ...parseKeepFlag(settings),
-    bytesPerSecond: settings.value("bandwidth"),
+    ...parseBandwidthFlag(settings),
   };
+}
+
+function parseBandwidthFlag(
+  settings: Settings,
+): Pick<RemoteConfig, "bytesPerSecond" | "timetable"> {
+  const bandwidth = settings.value("bandwidth");
+  return { ...bandwidth, bytesPerSecond: bandwidth && (bandwidth.bytesPerSecond ?? 0) };
 }
 
 /** Returns the id, URL or absolute path with which a flag selects a target. */
@@ -154,7 +163,7 @@ export function parseRemote(
     prefix: settings.value("prefix"),
     copiesDeletions: settings.value("deletions"),
     ...parseKeepFlag(settings),
-    bytesPerSecond: settings.value("bandwidth"),
+    ...parseBandwidthFlag(settings),
   };
 }
 

@@ -1,5 +1,6 @@
 /** Parses --replicate. Errors give an entry's number but never its content, which has a secret. */
 
+import { bandwidthOf } from "../../base/bandwidth.ts";
 import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { ALL_BUCKETS } from "../../copies/replication/targets/server_target.ts";
@@ -119,7 +120,7 @@ function parseEntry(entry: string): DeclaredTarget {
       secretKey: decodeURIComponent(secretKey),
       ...(token && { sessionToken: decodeURIComponent(token) }),
       ...(region !== undefined && { region: parseRemoteRegion(region) }),
-      bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
+      ...bandwidthOf(bandwidth === undefined ? {} : parseBandwidth(bandwidth)),
       ...(keep !== undefined && { keepMs: parseKeep(keep) }),
       rules: [{ prefix, copiesDeletions: options.has("deletions") || scheme === "" }],
       ...(encryption && { encryption }),

@@ -1,19 +1,19 @@
 /** Defines the replication targets and rules that are stored in a bucket's settings. */
 
 import { LRUCache } from "lru-cache";
+import type { Bandwidth } from "../../base/bandwidth.ts";
 import type { BucketSettings } from "../object_store.ts";
 
 /** The entries in each cache of settings, credentials and progress. */
 export const REPLICATION_CACHED_MAX = 1000;
 
 /** A bucket on another S3 server, with the rules that select what is copied to it. */
-export interface ReplicationTarget {
+export interface ReplicationTarget extends Bandwidth {
   /** A hash of `url`, so that a bucket has at most one target for each URL. */
   readonly id: string;
   /** The address as `https://host/bucket[/prefix]`, without credentials, or an absolute path. */
   readonly url: string;
   readonly region?: string | undefined;
-  readonly bytesPerSecond?: number | undefined;
   /**
    * The time for which replaced and deleted content is kept. It is undefined for a single bucket on
    * S3, and for targets of releases up to 0.4.0, which also record no modes or empty folders.
@@ -49,7 +49,7 @@ export interface ReplicationTarget {
 /** The fields that the targets of buckets, the server-wide targets and their reports all have. */
 export type TargetSummary = Pick<
   ReplicationTarget,
-  "id" | "url" | "region" | "bytesPerSecond" | "keepMs" | "expiresRemovals" | "isDeclared"
+  "id" | "url" | "region" | keyof Bandwidth | "keepMs" | "expiresRemovals" | "isDeclared"
 >;
 
 export interface ReplicationRule {

@@ -1,6 +1,7 @@
 /** Opens the S3 clients of one site, which share its bandwidth limit and its probe results. */
 
 import { LRUCache } from "lru-cache";
+import { type Bandwidth, bandwidthOf } from "../../../base/bandwidth.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
 import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
@@ -13,7 +14,7 @@ import {
 type TargetAccess =
   & Pick<
     ReplicationTarget,
-    "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
+    "url" | "region" | keyof Bandwidth | "sealed" | "capabilities"
   >
   & Pick<RemoteTarget, "outageRetries">;
 
@@ -37,13 +38,14 @@ export class SiteClients {
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
   async open(target: TargetAccess, signal?: AbortSignal): Promise<RemoteBucket> {
-    const { url, region, bytesPerSecond, sealed, capabilities } = target;
+    const { url, region, sealed, capabilities } = target;
+    const bandwidth = bandwidthOf(target);
     const opened = await this.#cipher.decrypt(sealed);
     if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
     const access = { ...parseCredentials(opened.text), url, region, capabilities };
-    const settings = JSON.stringify([opened.text, region, bytesPerSecond, capabilities]);
+    const settings = JSON.stringify([opened.text, region, bandwidth, capabilities]);
     const sharesWith = this.#shared.get(settings) ??
-      new RemoteBucket({ ...access, url: this.#url }, { bytesPerSecond });
+      new RemoteBucket({ ...access, url: this.#url }, bandwidth);
     this.#shared.set(settings, sharesWith);
     return new RemoteBucket({ ...access, outageRetries: target.outageRetries }, {
       signal,

@@ -288,7 +288,7 @@ export class HistoryFolder {
       if (chunkDigests && chunkDigests[index] !== chunkDigestOf(bytes)) throw damaged(key);
       return bytes;
     };
-    const limits = { streams, callsMax: throttle ? 1 : CHUNK_READS_MAX };
+    const limits = { streams, callsMax: throttle?.isLimited ? 1 : CHUNK_READS_MAX };
     for await (const bytes of overlapped(this.listChunks(version).entries(), limits, read)) {
       yield* throttle?.pace([bytes], signal) ?? [bytes];
     }

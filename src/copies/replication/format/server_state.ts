@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { openAead, sealAead, TAG_BYTES } from "../../../base/aead.ts";
+import type { Bandwidth } from "../../../base/bandwidth.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
@@ -40,8 +41,7 @@ export interface ServerState {
   /** The unanswered mass changes, if there are any. Releases up to 0.9.0 saved none. */
   readonly massChanges?: readonly SavedChange[] | undefined;
   /** The options of the server-wide target that holds this state. */
-  readonly options: {
-    readonly bytesPerSecond?: number | undefined;
+  readonly options: Bandwidth & {
     readonly keepMs?: number | undefined;
     readonly expiresRemovals?: boolean | undefined;
     readonly copiesDeletions: boolean;

@@ -1,5 +1,6 @@
 /** The site that is a directory. It checks the mirror periodically, and copies the settings. */
 
+import { type Bandwidth, scheduleOf } from "../../../base/bandwidth.ts";
 import { NO_MIRRORS } from "../../../store/rules/replication_targets.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
@@ -58,8 +59,8 @@ export const UNSUPPORTED_MIRROR: ServerSite = {
 export class MirrorSite implements ServerSite {
   readonly #context: MirrorContext;
   readonly #mirror: Mirror;
-  /** The limiters by their rate. Buckets that were added separately can have different limits. */
-  readonly #rates = new Map<number, ReadRateLimiter>();
+  /** The limiters by rate or timetable. Separately added buckets can have different limits. */
+  readonly #rates = new Map<number | string, ReadRateLimiter>();
   /** The mirrored buckets, or undefined while no target uses the mirror. */
   #buckets: readonly string[] | undefined;
   /** The last check's outages by bucket. SYSTEM_BUCKET stands for the whole mirror. */
@@ -124,7 +125,7 @@ export class MirrorSite implements ServerSite {
   open({ bucket, target }: BucketTarget, signal?: AbortSignal): Promise<Destination> {
     const { store } = this.#context;
     const mirror = this.#mirror;
-    const rate = this.#rateOf(target.bytesPerSecond);
+    const rate = this.#rateOf(target);
     return Promise.resolve(new MirrorDestination({ store, bucket, mirror, rate, signal }));
   }
 
@@ -194,7 +195,7 @@ export class MirrorSite implements ServerSite {
   }
 
   usePast<T>(bucket: BucketId, work: (storage: PastStorage) => Promise<T>): Promise<T> {
-    const rate = this.#rateOf(this.#server?.bytesPerSecond);
+    const rate = this.#rateOf(this.#server);
     const pace = rate && ((bytes: number) => rate.spend(bytes, this.#context.background.signal));
     return this.#mirror.disk.use(async (mirror) => work(await mirror.openPast(bucket, pace)));
   }
@@ -213,9 +214,14 @@ export class MirrorSite implements ServerSite {
     await this.#mirror.disk[Symbol.asyncDispose]();
   }
 
-  #rateOf(bytesPerSecond: number | undefined): ReadRateLimiter | undefined {
-    const create = (limit: number) => new ReadRateLimiter(limit, this.#context.timers);
-    return bytesPerSecond ? this.#rates.getOrInsertComputed(bytesPerSecond, create) : undefined;
+  #rateOf(bandwidth: Bandwidth = {}): ReadRateLimiter | undefined {
+    const { bytesPerSecond, timetable } = bandwidth;
+    const { timers } = this.#context;
+    if (!bytesPerSecond) return undefined;
+    return this.#rates.getOrInsertComputed(timetable ?? bytesPerSecond, () => {
+      const limitAt = scheduleOf(bandwidth);
+      return new ReadRateLimiter(() => limitAt(timers.now()), timers);
+    });
   }
 
   async #check(): Promise<void> {

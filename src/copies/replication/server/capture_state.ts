@@ -1,6 +1,7 @@
 /** Collects the state that a server-wide target stores besides objects. */
 
 import { hash } from "node:crypto";
+import { bandwidthOf } from "../../../base/bandwidth.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import {
@@ -39,8 +40,15 @@ export async function captureState(
 ): Promise<CapturedState> {
   const { store, cipher, secrets, mirroring } = context;
   const setup = mirroring && describeSetup(mirroring.dataDir);
-  const { bytesPerSecond, keepMs, expiresRemovals, copiesDeletions, excluded, included } = server;
-  const options = { bytesPerSecond, keepMs, expiresRemovals, copiesDeletions, excluded, included };
+  const { keepMs, expiresRemovals, copiesDeletions, excluded, included } = server;
+  const options = {
+    ...bandwidthOf(server),
+    keepMs,
+    expiresRemovals,
+    copiesDeletions,
+    excluded,
+    included,
+  };
   const buckets = all.filter(({ name }) => name !== SYSTEM_BUCKET)
     .map((info) => ({
       info: withOwnTargets(info),

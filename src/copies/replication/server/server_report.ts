@@ -1,5 +1,6 @@
 /** Describes the server-wide targets, and the buckets that have no target, for the operator. */
 
+import { bandwidthOf } from "../../../base/bandwidth.ts";
 import {
   type Action,
   advise,
@@ -52,8 +53,7 @@ export function reportServerTarget(
   deleted: readonly DeletedPast[],
   advice?: readonly Action[],
 ): ServerTargetReport {
-  const { id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included } =
-    server;
+  const { id, url, region, isDeclared, copiesDeletions, excluded, included } = server;
   const buckets = reports.filter(({ serverTargetId }) => serverTargetId === id);
   const { outage, savedMs } = health;
   const own = stateOf(health);
@@ -77,7 +77,7 @@ export function reportServerTarget(
     id,
     url,
     region,
-    bytesPerSecond,
+    ...bandwidthOf(server),
     isDeclared,
     copiesDeletions,
     excluded,

@@ -4,6 +4,7 @@
  */
 
 import { hash } from "node:crypto";
+import { bandwidthOf } from "../../../base/bandwidth.ts";
 import { parentOf } from "../../../base/disk/paths.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
@@ -126,14 +127,14 @@ export function deriveTarget(
   bucket: string,
   addedMs: number,
 ): ReplicationTarget {
-  const { region, bytesPerSecond, sealed, capabilities, copiesDeletions } = server;
+  const { region, sealed, capabilities, copiesDeletions } = server;
   const url = bucketUrlOf(server, bucket);
   const id = targetIdOf(url);
   return {
     id,
     url,
     region,
-    bytesPerSecond,
+    ...bandwidthOf(server),
     sealed,
     isDeclared: false,
     addedMs,

@@ -228,7 +228,8 @@ function lacksKey({ recoveryKey, encryption }: ServerTargetSpec): boolean {
 }
 
 function optionsOf(
-  { region, bytesPerSecond, capabilities, rules, excluded = [], included = [] }: ServerTargetSpec,
+  { region, bytesPerSecond, timetable, capabilities, rules, excluded = [], included = [] }:
+    ServerTargetSpec,
   old?: BucketChoice,
 ): Omit<ServerTarget, "id" | "url" | "sealed" | "isDeclared" | "addedMs"> {
   const merge = (kept: readonly string[] = [], added = excluded, dropped = included): string[] =>
@@ -236,6 +237,7 @@ function optionsOf(
   return {
     region,
     bytesPerSecond,
+    timetable,
     ...(capabilities && { capabilities }),
     copiesDeletions: rules.some(({ copiesDeletions }) => copiesDeletions),
     excluded: merge(old?.excluded, excluded, included),

@@ -1,6 +1,7 @@
 /** Reads and changes the replication targets in the settings of buckets. */
 
 import { isAbsolute } from "node:path";
+import { type Bandwidth, bandwidthOf } from "../../../base/bandwidth.ts";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -41,8 +42,7 @@ export interface CredentialCipher {
 }
 
 /** A target as an administrator describes it. */
-export interface TargetSpec extends RemoteTarget {
-  readonly bytesPerSecond?: number | undefined;
+export interface TargetSpec extends RemoteTarget, Bandwidth {
   /** The time for which the past is kept, or 0. See `chooseKeepMs` for the default. */
   readonly keepMs?: number | undefined;
   /** The setting of a new target. A known one keeps its own. */
@@ -84,7 +84,7 @@ export class TargetStore {
 
   /** Adds a target or replaces the one with the same URL, and returns its id. */
   async add(bucket: string, spec: TargetSpec, isDeclared = false): Promise<string> {
-    const { region, bytesPerSecond, capabilities } = spec;
+    const { region, capabilities } = spec;
     const url = normalizeUrl(spec.url);
     const id = targetIdOf(url);
     const sealed = await this.#cipher.encrypt(credentialsText(spec));
@@ -102,7 +102,15 @@ export class TargetStore {
       const expiresRemovals = keepMs === undefined
         ? undefined
         : (old ?? removal ?? spec).expiresRemovals;
-      const access = { url, region, bytesPerSecond, keepMs, expiresRemovals, sealed, capabilities };
+      const access = {
+        url,
+        region,
+        ...bandwidthOf(spec),
+        keepMs,
+        expiresRemovals,
+        sealed,
+        capabilities,
+      };
       return [...others, { id, ...access, isDeclared, rules, ...times }];
     });
     return id;
@@ -228,10 +236,11 @@ export class TargetStore {
   }
 
   async #matches(old: ReplicationTarget, spec: TargetSpec): Promise<boolean> {
-    const textOf = ({ region, bytesPerSecond, rules }: ReplicationTarget | TargetSpec) =>
+    const textOf = ({ region, bytesPerSecond, timetable, rules }: ReplicationTarget | TargetSpec) =>
       JSON.stringify([
         region,
         bytesPerSecond,
+        timetable,
         rules.map(({ prefix, copiesDeletions }) => `${copiesDeletions} ${prefix}`).sort(),
       ]);
     if (chooseKeepMs(spec, old) !== old.keepMs) return false;

@@ -135,9 +135,10 @@ export const COMMAND_FLAGS = {
       "Delete the copies of keys and versions that the server no longer has. With --read, it also implies --accept-losses.",
   },
   "bandwidth": {
-    help: "Maximum number of bytes to send per second, such as 10M, or off.",
+    help:
+      'Maximum number of bytes to send per second, such as 10M, or off, or a timetable in the time zone of the server, such as "07:00,128K 23:00,off".',
     placeholder: "SIZE",
-    parse: (text: string): number => text === "off" ? 0 : parseBandwidth(text),
+    parse: parseBandwidth,
   },
   "remote-region": {
     help: "Region of the other server. By default it is discovered.",

@@ -1,5 +1,6 @@
 /** One parser for each kind of setting. Each throws a ValueError that states the expected form. */
 
+import { type Bandwidth, findBandwidth, TIMETABLE_FORM } from "../../../base/bandwidth.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import { messageOf, unlessThrown } from "../../../base/errors.ts";
@@ -157,13 +158,18 @@ export function list<Value>(parse: (text: string) => Value): Parser<Value> {
   return Object.assign(parse, { json: { kind: "list" } } as const);
 }
 
+/** Matches a comma, unless it follows a time in the timetable of a `;bandwidth=`. */
+export const LIST_SEPARATOR = /,(?<!;bandwidth=(?:[^;,]*:\d\d,)+)/;
+
 /**
  * Splits a list at commas and line breaks, and drops empty entries. Blanks before a comma are
  * retained, because they may belong to a secret. Throws ValueError if no entry is left.
  */
 export function splitList(text: string): readonly string[] {
   const lines = text.includes("\n") ? text.split("\n").map((line) => line.trim()) : [text];
-  const entries = lines.flatMap((line) => line.split(",")).map((entry) => entry.trimStart())
+  const entries = lines.flatMap((line) => line.split(LIST_SEPARATOR)).map((entry) =>
+    entry.trimStart()
+  )
     .filter((entry) => entry !== "");
   if (entries.length > 0) return entries;
   throw new ValueError("must have at least one entry");
@@ -187,13 +193,13 @@ export function parseBytes(text: string): number {
   throw new ValueError("must be a size of at least 1M, such as 64M, 1.5G or 1T");
 }
 
-/** Parses bytes per second. Unlike a size, a bandwidth can be less than 1M. */
-export function parseBandwidth(text: string): number {
-  const [, number, unit] = /^(\d+(?:\.\d+)?)(?:([KMG])i?)?B?$/i.exec(text) ?? [];
-  const power = unit === undefined ? 0 : "KMG".indexOf(unit.toUpperCase()) + 1;
-  const bytes = Math.round(Number(number) * 1024 ** power);
-  if (Number.isSafeInteger(bytes) && bytes >= LIMITS.replicationBytesPerSecondMin) return bytes;
-  throw new ValueError("must have a bandwidth of at least 1K bytes per second, such as 10M");
+/** Parses bytes per second, `off` or a timetable. */
+export function parseBandwidth(text: string): Bandwidth {
+  const bandwidth = findBandwidth(text);
+  if (bandwidth !== undefined) return bandwidth;
+  throw new ValueError(
+    `must have a bandwidth of at least 1K bytes per second, such as 10M, or off, or ${TIMETABLE_FORM}`,
+  );
 }
 
 /** Parses an address or host name to listen on, and removes the brackets from an IPv6 address. */

@@ -160,7 +160,7 @@ function Card({ target, bucket, buckets, facts, canChange, onChange, children }:
 }
 
 function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
-  const { state, past, bytesPerSecond } = target;
+  const { state, past, bytesPerSecond, timetable } = target;
   const sum = (valueOf: (report: TargetReport) => number | undefined) =>
     buckets.reduce((total, report) => total + (valueOf(report) ?? 0), 0);
   const failed = sum((it) => it.failedObjects);
@@ -181,7 +181,7 @@ function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
     Backlog: counted(sum((it) => it.backlog), "change"),
     Failed: counted(failed, "object"),
     Copied: `${counted(copied, "object")}, ${formatBytes(sum((it) => it.copiedBytes))}`,
-    ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
+    ...(bytesPerSecond && { Limit: timetable ?? `${formatBytes(bytesPerSecond)}/s` }),
   };
 }
 
