@@ -19,6 +19,7 @@ import type { HotObject } from "../catalog/hot_objects.ts";
 import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
+import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { objectId } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import {
@@ -337,6 +338,9 @@ export class FileReconciler implements Disposable {
   /** Records durably that another program wrote to the key's file, which makes its row stale. */
   async noteWrite(bucket: string, key: string): Promise<void> {
     const { catalog, journal } = this.#context;
+    const known = catalog.read.findObject(bucket, key);
+    // A row without a hash cannot become stale, so the appends to a large log need no commits.
+    if (known?.etag === null && known.size > BUSY_FILE_BYTES_MIN) return;
     await catalog.transact((change) => {
       const row = change.findObject(bucket, key);
       if (row === undefined || journal.findPendingAction(change, bucket, key) !== undefined) return;

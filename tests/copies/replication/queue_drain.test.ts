@@ -41,7 +41,13 @@ async function simulate(
   size: number,
   stepSeconds: number,
   changes: number,
-  { replaced = " 1", waitSecond = Infinity, isCluster = false, onStep = (_queue) => {} } = {},
+  {
+    growth = 0,
+    replaced = " 1",
+    waitSecond = Infinity,
+    isCluster = false,
+    onStep = (_queue) => {},
+  } = {},
 ) {
   const world = { second: 0, queue: [] };
   const copies = [];
@@ -53,7 +59,7 @@ async function simulate(
   const sync = () => copies.push(world.second);
   const drain = drainOf(world, sync, undefined, isCluster ? undefined : scan);
   for (; changes > 0 || world.queue.length > 0; world.second += stepSeconds) {
-    const text = `${kind} ${world.second * 1000} ${size}${replaced}`;
+    const text = `${kind} ${world.second * 1000} ${size += growth}${replaced}`;
     if (changes-- > 0) world.queue.push({ key: "log", text, second: world.second });
     await drain.run();
     onStep(world.queue);
@@ -133,8 +139,8 @@ Deno.test("the pause doubles up to an hour, and all waiting changes share one co
 Deno.test("small objects, rare edits and periodic uploads do not wait", async () => {
   assertEquals(await simulate("found", MiB, 1, 3), [0, 1, 2]);
   assertEquals(await simulate("write", MiB, 1, 4), [0, 1, 2, 3]);
-  assertEquals(await simulate("write", GiB, 1, 2), [0, 1]);
-  assertEquals(await simulate("write", GiB, 300, 6), [0, 300, 600, 900, 1200, 1500]);
+  assertEquals(await simulate("write", GiB, 1, 4), [0, 1, 2, 3]);
+  assertEquals(await simulate("write", GiB, 300, 6, { growth: 1 }), [0, 300, 600, 900, 1200, 1500]);
   assertEquals(await simulate("found", 8 * MiB, 90, 4), [0, 90, 180, 270]);
 });
 
@@ -147,15 +153,15 @@ Deno.test("a new file that is soon complete is copied once", async () => {
   assertEquals(await simulate("found", 8 * MiB, 3, 5, { replaced: "" }), [15]);
 });
 
-Deno.test("frequent requests share their copies, and do not fill the queue", async () => {
+Deno.test("frequent appends through S3 share their copies, and do not fill the queue", async () => {
   let longest = 0;
   const onStep = (queue) => longest = Math.max(longest, queue.length);
-  const copies = await simulate("write", 8 * MiB, 1, 200, { replaced: "", onStep });
-  assertEquals([copies, longest], [[0, 1, 31, 91, 171, 251], 15]);
+  const copies = await simulate("write", 8 * MiB, 1, 200, { replaced: "", growth: 1, onStep });
+  assertEquals([copies, longest], [[0, 1, 31, 91, 172, 253], 15]);
 });
 
 Deno.test("a wait ends a pause, and a cluster has none", async () => {
-  assertEquals(await simulate("write", GiB, 1, 9, { waitSecond: 5 }), [0, 1, 5, 65]);
+  assertEquals(await simulate("write", GiB, 1, 9, { growth: 1, waitSecond: 5 }), [0, 1, 5, 65]);
   assertEquals(await simulate("found", GiB, 3, 3, { replaced: "", waitSecond: 3 }), [3, 33]);
-  assertEquals(await simulate("write", GiB, 1, 4, { isCluster: true }), [0, 1, 2, 3]);
+  assertEquals(await simulate("write", GiB, 1, 4, { growth: 1, isCluster: true }), [0, 1, 2, 3]);
 });

@@ -82,8 +82,9 @@ Deno.test("an encrypted copy receives only the changed chunks", async () => {
 Deno.test("status does not call the pause of a busy key a slow target", async () => {
   await using log = await openGrowingLog("single-bucket", 0);
   await log.add();
-  const put = (seed: number) => log.server.must("PUT", "/photos/db", patternBytes(4 * MiB, seed));
-  for (const seed of [1, 2]) await put(seed).then(log.settle);
+  const put = (extra: number) =>
+    log.server.must("PUT", "/photos/db", patternBytes(4 * MiB + extra));
+  for (const extra of [1, 2]) await put(extra).then(log.settle);
   await put(3);
   const { replicationLagMsMax } = LIMITS;
   using restored = new DisposableStack();
@@ -93,5 +94,5 @@ Deno.test("status does not call the pause of a busy key a slow target", async ()
   assertEquals([status.replication[0].state, status.problems], ["copying", []]);
   await log.settle();
   const { bytes } = await log.direct.must("GET", "/copy/db");
-  assertEquals(md5(bytes), md5(patternBytes(4 * MiB, 3)));
+  assertEquals(md5(bytes), md5(patternBytes(4 * MiB + 3)));
 });

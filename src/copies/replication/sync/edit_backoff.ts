@@ -8,9 +8,15 @@ import type { QueueEntry } from "../../../store/rules/replication_queue.ts";
 const FIRST_PAUSE_MS = 30_000;
 const PAUSE_MS_PER_MIB = 10_000;
 const PAUSE_MS_MAX = 3_600_000;
-/** The longest rest after which requests still count as frequent. A periodic backup must not. */
+/** The longest rest between appends that count as frequent. A periodic backup also grows. */
 const WRITE_REST_MS_MAX = 120_000;
 const FILES_MAX = 1000;
+
+interface LastCopy {
+  readonly timeMs: number;
+  readonly size: number;
+  readonly pauseMs: number;
+}
 
 /** Returns the longest time for which the backoff can delay a change. */
 export function longestPauseMs({ kind, size }: QueueEntry): number {
@@ -26,7 +32,7 @@ export function isBeingEdited(entries: readonly QueueEntry[]): boolean {
 
 /** All times are elapsed times. */
 export class EditBackoff {
-  readonly #copies = new LRUCache<string, { timeMs: number; pauseMs: number }>({ max: FILES_MAX });
+  readonly #copies = new LRUCache<string, LastCopy>({ max: FILES_MAX });
 
   /** Returns whether a pause has followed the key's last copy. */
   has(key: string): boolean {
@@ -44,17 +50,18 @@ export class EditBackoff {
     const last = this.#copies.get(key);
     const entry = entries.at(-1);
     const longestMs = entry ? longestPauseMs(entry) : 0;
-    if (longestMs === 0) {
+    if (entry === undefined || longestMs === 0) {
       this.#copies.delete(key);
       return;
     }
     const isEdited = isBeingEdited(entries);
-    const restMs = entry?.kind === "write" && !isEdited
-      ? Math.min(longestMs, WRITE_REST_MS_MAX)
-      : longestMs;
-    const isRepeated = last !== undefined && nowMs - last.timeMs < last.pauseMs + restMs;
+    const isSingleWrite = entry.kind === "write" && !isEdited;
+    const restMs = isSingleWrite ? Math.min(longestMs, WRITE_REST_MS_MAX) : longestMs;
+    // A write that cannot be an append has cost its client as much as its copy costs.
+    const isRepeated = last !== undefined && nowMs - last.timeMs < last.pauseMs + restMs &&
+      (!isSingleWrite || entry.size > last.size);
     const wantedMs = Math.max(FIRST_PAUSE_MS, isRepeated ? 2 * last.pauseMs : 0);
     const pauseMs = isRepeated || isEdited ? Math.min(longestMs, wantedMs) : 0;
-    this.#copies.set(key, { timeMs: nowMs, pauseMs });
+    this.#copies.set(key, { timeMs: nowMs, size: entry.size, pauseMs });
   }
 }
