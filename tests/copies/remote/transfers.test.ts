@@ -28,6 +28,7 @@ Deno.test("a copy on the target tries CopyObject, then parts, then a limited rel
   const bytes = randomBytes(9 << 20);
   let nowMs = 0;
   const timers = {
+    now: () => nowMs,
     elapsed: () => nowMs,
     after: (ms, done) => (nowMs += ms, queueMicrotask(done), () => {}),
   };

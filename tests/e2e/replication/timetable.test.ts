@@ -41,12 +41,11 @@ for (const kind of ["mirror", "plain", "single-bucket"] as const) {
   });
 }
 
-Deno.test("a configuration file sets and changes a timetable", async () => {
+Deno.test("the configuration sets and changes a timetable", async () => {
   await using dir = await TempDir.make();
   for (const timetable of ["07:00,128K 23:00,off", "08:00,128K 22:00,off"]) {
     const replicate = [`*=${dir.path}/one;bandwidth=${timetable}`, `own=${dir.path}/two`];
-    Deno.writeTextFileSync(`${dir.path}/zs3.json`, JSON.stringify({ replicate }));
-    const flags = [`--config=${dir.path}/zs3.json`];
+    const flags = [`--replicate=${replicate.join()}`];
     await using server = await startSource({
       dataDir: `${dir.path}/data`,
       buckets: ["own"],

@@ -26,6 +26,9 @@ function textsOf(text: string): Record<string, string> {
 
 const READ: Readonly<Record<string, readonly [text: string, texts: Record<string, string>]>> = {
   "nothing": ["{}", {}],
+  "a timetable in a list": ['{"replicate": ["a=/one;bandwidth=7:00,1M 23:00,off", "b=/two"]}', {
+    replicate: "a=/one;bandwidth=7:00,1M 23:00,off,b=/two",
+  }],
   "a byte order mark": ["\uFEFF{}", {}],
   "its schema": ['{"$schema": "./zs3.schema.json"}', {}],
   "strings and numbers": ['{"host": "::1", "port": 80, "replicas": 5}', {

@@ -195,10 +195,11 @@ export class QueueDrain {
   async #removeRedundant(events: readonly QueuedEvent[]): Promise<void> {
     const entries = events.map(parseEntry);
     const redundant = events.filter((_, at) => {
-      const [before, entry, after] = [entries[at - 1], entries[at], entries[at + 1]];
+      const entry = entries[at];
       // The first two entries remain, so that one of them shows whether an object was replaced.
       return at > 1 && entry !== undefined && (entry.kind === "write" || isDiscovery(entry)) &&
-        entry.unseenMs === undefined && before?.kind === entry.kind && after?.kind === entry.kind;
+        entry.unseenMs === undefined && entries[at - 1]?.kind === entry.kind &&
+        entries[at + 1]?.kind === entry.kind;
     });
     if (redundant.length >= PAUSED_ENTRIES_MAX / 2) {
       await this.#options.store.index.removeEvents(redundant);
