@@ -234,7 +234,7 @@ export class QueueDrain {
       if (!mustWait && progress.comparedMs === 0) continue;
       const mayWait = mustWait || scan?.pairsSoon === true;
       const isPending = scan?.ensureSearched(event) === false;
-      progress.hasFoundFiles ||= isPending && entry.kind === "found";
+      progress.hasFoundFiles ||= isPending && entry.kind === "found" && !mayBeGrowing;
       if (entry.kind === "missing" || (isPending && mayWait)) {
         return isPending;
       }
