@@ -69,14 +69,18 @@ export class FileHasher {
   async run(pace: Pace): Promise<void> {
     await this.#hashWanted(pace);
     if (this.#mustSearch) await this.#search(pace);
+    let growing = 0;
     for (const [id, { bucket, key }] of this.#queue) {
-      if (await this.#isGrowing(bucket, key).catch(leaveToScrub)) continue;
+      if (await this.#isGrowing(bucket, key).catch(leaveToScrub)) {
+        growing++;
+        continue;
+      }
       this.#queue.delete(id);
       await this.hashCurrent(bucket, key, pace).catch(leaveToScrub);
       await this.#hashWanted(pace);
     }
     await this.sweep.runIfDue();
-    await this.#learnMissing(pace);
+    await this.#learnMissing(pace, growing);
   }
 
   /** Records the key's file and its hash, unless the hash is known or the file changes. */
@@ -146,9 +150,9 @@ export class FileHasher {
   }
 
   /** Goes through the catalog once. It pauses for files without a hash, and on a full disk. */
-  async #learnMissing(pace: Pace): Promise<void> {
+  async #learnMissing(pace: Pace, growing: number): Promise<void> {
     const { sums } = this.#context;
-    while (!this.#hasLearnedAll && this.backlog === 0 && sums.canSave) {
+    while (!this.#hasLearnedAll && this.backlog <= growing && sums.canSave) {
       // An error ends the generator, so the next run needs a new one.
       const files = this.#withoutSums ??
         this.sweep.listMissing().flatMap((it) => [...it, undefined]);
