@@ -4,6 +4,7 @@
 /**
  * Follows the manual's page on recorders with five boxes and a center, each under a private
  * systemd. Every seed then takes the boxes through outages, `kill -9`, late clocks and full disks.
+ * Three boxes upload their recordings, one writes them as files, and one appends to them.
  * `ZS3_TEST_SEEDS=N` runs the seeds from 1 to N. The last seed has one box on ARM64.
  */
 
@@ -20,7 +21,7 @@ import { type Fleet, moveToArm, openFleet } from "./recorder/fleet.ts";
 
 const SEED_COUNT = environmentNumber("ZS3_TEST_SEEDS");
 const SEEDS = SEED_COUNT > 0 ? firstSeeds(SEED_COUNT - 1) : seedsToRun([1]);
-const CAMERAS: readonly Camera[] = ["uploads", "uploads", "uploads", "writes files", "uploads"];
+const CAMERAS: readonly Camera[] = ["uploads", "uploads", "uploads", "writes files", "appends"];
 const LOG_CHARS_MAX = 4000;
 const PROMTOOL = findTool("promtool");
 const ARM = findTool("deno-arm64", ["--version"], /aarch64/);

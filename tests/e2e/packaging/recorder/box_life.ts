@@ -16,14 +16,18 @@ const WINDOW_BYTES = QUOTA_BYTES / 16;
 /** The space that a write on a full disk needs apart from its body. */
 const MARGIN_BYTES = 256 * KiB;
 
+const APPENDS = 3; // the requests for one recording
+
 interface Recording {
   readonly key: string;
   readonly size: number;
   readonly md5: string;
+  /** The hashes of the shorter states of a recording that was appended to. */
+  readonly earlier: readonly string[];
 }
 
 /** The way in which a box's application stores a recording. */
-export type Camera = "uploads" | "writes files";
+export type Camera = "uploads" | "writes files" | "appends";
 
 export class BoxLife {
   /** The events so far, which a failure prints. */
@@ -32,7 +36,7 @@ export class BoxLife {
   readonly recordings: Recording[] = [];
   refused = 0;
   dropped = 0;
-  /** The keys that are neither on the box nor at the center. */
+  /** The keys that are neither on the box nor complete at the center. */
   lost = new Set<string>();
   readonly #box: Box;
   readonly #center: Endpoint;
@@ -133,11 +137,12 @@ export class BoxLife {
       const { recording, status, text } = await this.#upload();
       if (status === undefined) return recording;
       const isRefused = status === 507 && this.#isDiskFull;
-      assert(status === 200 || isRefused, `${recording.key}: ${status} ${text}`);
+      assert(status === 200 || status === 404 || isRefused, `${recording.key}: ${status} ${text}`);
     }
   }
 
   #keep(recording: Recording): void {
+    if (this.recordings.at(-1)?.key === recording.key) this.recordings.pop();
     this.recordings.push(recording);
   }
 
@@ -158,7 +163,7 @@ export class BoxLife {
     if (this.#camera === "writes files") return await this.#writeFiles(count);
     for (let left = count; left > 0; left--) {
       const { recording, status, text } = await this.#upload();
-      if (status !== 200) await this.#checkRefusal(recording, status, text);
+      if (status !== 200 && status !== 404) await this.#checkRefusal(recording, status, text);
       await this.#checkLosses(true);
     }
   }
@@ -168,16 +173,29 @@ export class BoxLife {
     return patternBytes(size, ++this.#uploads);
   }
 
-  /** The names count down, so that the order of the keys differs from that of their arrival. */
+  /**
+   * Returns the result of the last request, with the state that it asked for. The names count down,
+   * so that the order of the keys differs from that of their arrival.
+   */
   async #upload() {
     const key = `${9999 - this.#uploads}.mp4`;
     const body = this.#drawBody();
-    const recording = recordingOf(key, body);
-    const { status, text } = await this.#box.api.send("PUT", `/rec/${key}`, body)
-      .catch((error) => ({ status: undefined, text: String(error) }));
-    this.story.push(`${key} of ${body.length / KiB} KiB: ${status}`);
-    if (status === 200) this.#keep(recording);
-    return { recording, status, text };
+    const appends = this.#camera === "appends";
+    const step = appends ? Math.ceil(body.length / APPENDS) : body.length;
+    let earlier: readonly string[] = [];
+    for (let offset = 0;; offset += step) {
+      const recording = recordingOf(key, body.subarray(0, offset + step), earlier);
+      const headers = appends ? { "x-amz-write-offset-bytes": String(offset) } : {};
+      const { status, text } = await this.#box.api
+        .send("PUT", `/rec/${key}`, body.subarray(offset, offset + step), headers)
+        .catch((error) => ({ status: undefined, text: String(error) }));
+      this.story.push(`${key} of ${recording.size} bytes: ${status}`);
+      // A full disk may leave only the recording's own beginning to be removed.
+      assert(status !== 404 || (offset > 0 && this.#isDiskFull), `${key}: ${status} ${text}`);
+      if (status === 200) this.#keep(recording);
+      if (status !== 200 || recording.size === body.length) return { recording, status, text };
+      earlier = [...earlier, recording.md5];
+    }
   }
 
   /**
@@ -228,10 +246,11 @@ export class BoxLife {
     const onBox = await api.list("rec");
     const copies = await this.#listCopies();
     const dropped = await readMetric(api, 'zs3_dropped_unsent_total{bucket="rec"}');
-    for (const { key, md5 } of this.recordings) {
-      assertEquals([onBox.get(key) ?? md5, copies.get(key) ?? md5], [md5, md5], key);
+    for (const { key, md5, earlier } of this.recordings) {
+      assertEquals(onBox.get(key) ?? md5, md5, key);
+      assert([md5, ...earlier].includes(copies.get(key) ?? md5), `the copy of ${key} differs`);
     }
-    const unsent = this.recordings.filter(({ key }) => !copies.has(key));
+    const unsent = this.recordings.filter(({ key, md5 }) => copies.get(key) !== md5);
     const lost = unsent.filter(({ key }) => !onBox.has(key));
     const fresh = lost.filter(({ key }) => !this.lost.has(key));
     if (dropped !== this.dropped || fresh.length > 0) {
@@ -254,7 +273,7 @@ export class BoxLife {
     this.#setLine("up");
     await until(async () => {
       const copies = await this.#listCopies();
-      return (await api.list("rec")).keys().every((key) => copies.has(key));
+      return (await api.list("rec")).entries().every(([key, md5]) => copies.get(key) === md5);
     }, "the last copies");
     await this.#checkLosses(false);
     const { recorders, problemDetails } = JSON.parse((await api.send("GET", "/_zs3/status")).text);
@@ -268,8 +287,8 @@ export class BoxLife {
   }
 }
 
-function recordingOf(key: string, body: Uint8Array): Recording {
-  return { key, size: body.length, md5: hash("md5", body) };
+function recordingOf(key: string, body: Uint8Array, earlier: readonly string[] = []): Recording {
+  return { key, size: body.length, md5: hash("md5", body), earlier };
 }
 
 function formatOffset(offsetMs: number): string {

@@ -37,10 +37,10 @@ export class Endpoint {
     this.#signer = new AwsClient({ ...credentials, service: "s3", retries: 0 });
   }
 
-  async send(method: string, path: string, body: Uint8Array | undefined = undefined) {
+  async send(method: string, path: string, body: Uint8Array | undefined = undefined, headers = {}) {
     const now = new Date(Date.now() + this.clockOffsetMs);
     const aws = { datetime: now.toISOString().replace(/[:-]|\.\d{3}/g, "") };
-    const response = await this.#signer.fetch(this.url + path, { method, body, aws });
+    const response = await this.#signer.fetch(this.url + path, { method, body, headers, aws });
     return { status: response.status, text: await response.text() };
   }
 
