@@ -32,6 +32,7 @@ interface Scene {
   readonly copies: string;
   readonly rounds: Iterable<number>;
   readonly random: SeededRandom;
+  readonly flags?: readonly string[];
 }
 
 Deno.test("a hard-linked backup under writes and kills contains only complete versions", async () => {
@@ -42,12 +43,12 @@ Deno.test("a hard-linked backup under writes and kills contains only complete ve
       copies: temp.path,
       rounds: linkedRounds,
       random,
+      flags: ["--link"],
     }));
 });
 
 Deno.test("a copied backup under writes and kills contains only complete versions", async () => {
   await using temp = await TempDir.make();
-  // Without a second file system, this test also uses hard links.
   const other = await Deno.stat("/dev/shm").then(() => "/dev/shm", () => temp.path);
   const copies = await Deno.makeTempDir({ dir: other, prefix: "zs3-test-" });
   try {
@@ -83,13 +84,15 @@ Deno.test({
   },
 });
 
-async function backUpAgainAndAgain({ dataDir, copies, rounds, random }: Scene): Promise<void> {
+async function backUpAgainAndAgain(
+  { dataDir, copies, rounds, random, flags }: Scene,
+): Promise<void> {
   const world = await withProgram(dataDir, (client) => World.make(client));
   for (const round of rounds) {
     const copy = `${copies}/copy-${round}`;
     const period = await withProgram(dataDir, async (client, program) => {
       await inspectObjects(world, client);
-      const plan = { dataDir, copy, isKilled: round % 2 === 1 };
+      const plan = { dataDir, copy, flags, isKilled: round % 2 === 1 };
       return await backUpUnderWriters(world, program, client, random, plan);
     });
     await inspect(world, copy, period);
@@ -130,6 +133,7 @@ interface Plan {
   readonly dataDir: string;
   readonly copy: string;
   readonly isKilled: boolean;
+  readonly flags?: readonly string[];
 }
 
 /** Makes a backup and replaces it with a second one. Returns the period of the second backup. */
@@ -138,10 +142,10 @@ async function backUpUnderWriters(
   program: Program,
   client: AwsClient,
   random: SeededRandom,
-  { dataDir, copy, isKilled }: Plan,
+  { dataDir, copy, isKilled, flags = [] }: Plan,
 ) {
   using writers = new Writers(world, client, random);
-  const words = ["backup", `--data-dir=${dataDir}`, `--to=${copy}`];
+  const words = ["backup", `--data-dir=${dataDir}`, `--to=${copy}`, ...flags];
   await until(() => writers.done > 20, "some writes");
   const run = runnerFor(copy);
   const first = await run(words);

@@ -9,13 +9,15 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { nextTurn } from "../../src/base/async/concurrency.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
-import { BackupFiles, type BackupSummary } from "../../src/jobs/maintenance/backup.ts";
+import type { BackupSummary } from "../../src/jobs/maintenance/backup.ts";
+import { BackupFiles } from "../../src/jobs/maintenance/backup_files.ts";
 import { CatalogView } from "../../src/standalone/catalog/catalog_view.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { openFileTree } from "../../src/standalone/files/file_tree.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { StoreBackup } from "../../src/standalone/maintenance/store_backup.ts";
+import { DamagedObjects } from "../../src/store/damaged_objects.ts";
 import { listBelow } from "../support/disks/list_below.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import {
@@ -79,13 +81,9 @@ async function backUp(
       previous: earlier && { view: earlier, tree: treeOf(previous ?? "") },
       files,
       placing: new Meddling(files, meddle),
-      keeping: {
-        keepMs: 0,
-        evicted: [],
-        makeRoom: () => Promise.resolve(),
-        claimRoom: () => true,
-        needsRoomOf: () => false,
-      },
+      keepMs: 0,
+      mayLink: !isElsewhere,
+      damaged: new DamagedObjects(dataDir),
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
@@ -144,7 +142,7 @@ test("no worker outlives an attempt that fills the disk", async ({ store, dataDi
     running--;
   };
   await assertRejects(() => backUp(dataDir, to, { meddle, isElsewhere: true }), S3Error);
-  assertEquals(running, 0, "the next attempt uses the same paths");
+  assertEquals(running, 0, "the staging directory is removed next");
 });
 
 for (const isElsewhere of [false, true]) {

@@ -13,7 +13,7 @@ import {
 import { isDamage } from "../../base/disk/database_failure.ts";
 import { findSpace, findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { makePrivate } from "../../base/disk/file_access.ts";
-import { diskFiles, type DiskSpace, errorCodeOf, isDiskFull } from "../../base/disk/files.ts";
+import { diskFiles, errorCodeOf, isDiskFull } from "../../base/disk/files.ts";
 import type { Log } from "../../base/log.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { describeProblem } from "../../base/problem.ts";
@@ -24,12 +24,15 @@ import { StartError } from "../../base/start_error.ts";
 import { statMark } from "../../copies/replication/mirror/mirror_identity.ts";
 import { Account } from "../../jobs/account.ts";
 import {
-  BackupFiles,
+  type BackupRequest,
   type BackupSummary,
   type BackupWatch,
   KEPT_FOLDER,
   type KeptTotals,
 } from "../../jobs/maintenance/backup.ts";
+import { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
+import { BackupFiles } from "../../jobs/maintenance/backup_files.ts";
+import { findMissingBytes } from "../../jobs/maintenance/backup_room.ts";
 import { describeDiskTotals } from "../../jobs/maintenance/check.ts";
 import { runCheck } from "../../jobs/maintenance/run_check.ts";
 import type { Config } from "../../server/config/config.ts";
@@ -41,8 +44,6 @@ import {
 } from "../../server/deployments/deployment_kinds.ts";
 import { unfinishedImportsOf } from "../../server/deployments/unfinished_imports.ts";
 import { BucketPlaces, protectFolders } from "../../standalone/files/bucket_places.ts";
-import { KeptSpace } from "../../standalone/maintenance/kept_space.ts";
-import { withoutDropped } from "../../standalone/maintenance/kept_folder.ts";
 import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
 import { createKeyCheck, keyFilePath, readKeyFile } from "../../store/encryption/key_file.ts";
 import { exportStore } from "../import/transfer.ts";
@@ -56,16 +57,13 @@ import {
   isUnusedBackup,
   removeUnfinished,
 } from "./backup_directory.ts";
+import { describeNoRoom, type Sizing } from "./backup_no_room.ts";
 
-/** The inputs that all attempts of one backup share. */
-interface Attempt extends Required<Transfer> {
-  readonly source: string;
-  readonly copy: NonNullable<DeploymentKind["backup"]>;
+interface Run extends Required<Transfer>, Sizing {
+  readonly copy: NonNullable<DeploymentKind["backup"]>["copy"];
   readonly openCheck: DeploymentKind["openCheck"];
   readonly folder: BackupDirectory;
-  readonly keeping: KeptSpace;
-  readonly bar: ProgressBar;
-  readonly stop: AbortSignal;
+  readonly report: ReturnType<typeof openReport>;
 }
 
 /** The files and folders whose copies cannot have the same group, mode or ACL. */
@@ -77,8 +75,7 @@ interface LostAccess {
 const NOTHING_KEPT = "a cluster's backup keeps no deleted or replaced objects: to keep them, " +
   "add an off-site copy with zs3 replication add --all --to=URL";
 const DELETED = "its file was deleted outside zs3, so the object is not in the backup";
-const SHARED = "the disk has no room for a copy, so the backup has only a hard link, which " +
-  "changes when a program edits the file: free some space, or set --to to another disk";
+const SHARED = "the backup has only a hard link, which changes when a program edits the file";
 const DAMAGED = "it is damaged, so its copy in the backup may be damaged too";
 
 /** Returns the exit code, which is 1 if anything was left out or is damaged. */
@@ -94,8 +91,8 @@ export async function backup(
     return await exportStore(kind, { config, log, print, style });
   }
   const source = await findDataDir(config.dataDir);
-  const { backup: copy, openCheck } = await findKindOfDataDir(source);
-  if (copy === undefined) {
+  const { backup: steps, openCheck } = await findKindOfDataDir(source);
+  if (steps === undefined) {
     throw new StartError(
       `${source} has only blocks: back up the database that --index names, or pass --distributed and --index to copy all objects`,
     );
@@ -106,76 +103,48 @@ export async function backup(
   removeStaleLogs(source, diskFiles);
   requireIntactDatabase(source); // The previous backup is then the remedy, and must stay.
   using folder = await beginBackup(config.backupTo ?? "", source);
-  const keeping = new KeptSpace({
-    files: diskFiles,
-    source,
-    backup: folder.path,
-    keepMs: config.backupKeepMs,
-    stop: stop.signal,
-  });
-  const attempt = { config, log, print, style, source, copy, openCheck, folder, keeping, bar };
-  try {
-    return await backUpWithinSpace({ ...attempt, stop: stop.signal });
-  } catch (error) {
+  const report = openReport(config.check.isJson ? undefined : bar, print, stop.signal);
+  const request = await createRequest(config, source, folder.previous, report.watch);
+  const disk = await BackupDisk.probe(request.files, folder.path);
+  const run = { ...steps, config, log, print, style, openCheck, folder, request, disk, report };
+  const summary = await fillStaging(run).catch(async (error) => {
     await removeUnfinished(folder.target);
-    const kept = `${folder.path}/${KEPT_FOLDER}`;
-    if (keeping.evicted.length > 0) {
-      const deleted = count(keeping.evicted.length, "file");
-      log.notice(`zs3 deleted ${deleted} from ${kept} to make room`);
-    }
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
-    if (error instanceof StartError) {
-      throw new StartError(`no bucket was saved: ${error.message}`, { cause: error });
-    }
-    const damage = isDamage(error) && findDatabaseDamage(folder.path, hasDamagedPage);
-    if (damage) throw new StartError(`${damage.message}: set --to to a new directory`);
-    if (!isDiskFull(error)) throw error;
-    if (keeping.keepMs !== 0 && diskFiles.stat(kept) !== undefined) {
-      log.notice(`deleting ${kept} would probably not help: --keep=off deletes it anyway`);
-    }
-    throw new StartError(
-      `no backup was made, because the disk of ${folder.path} is full or a file is too large for it: ` +
-        "free some space, or set --to to another disk",
-      { cause: error },
-    );
-  }
+    throw await explainFailure(run, error);
+  });
+  await finishBackup(folder, source, summary.kind === "content" ? "cluster.db" : "catalog.db");
+  bar.erase();
+  printResult(run, summary);
+  return report.account.exitCode;
 }
 
 function refuseKeep({ backupKeepMs }: Config): void {
   if (backupKeepMs) throw new StartError(`--keep needs a single server, because ${NOTHING_KEPT}`);
 }
 
-/** Repeats a backup that runs out of space, as long as kept files can make room for it. */
-async function backUpWithinSpace(attempt: Attempt): Promise<number> {
-  const { folder: { target }, keeping, log, bar } = attempt;
-  while (true) {
-    try {
-      await createStaging(target);
-      return await backUpOnce(attempt);
-    } catch (error) {
-      // Free space does not help a file that exceeds the file system's size limit.
-      if (!isDiskFull(error) || errorCodeOf(error) === "EFBIG") throw error;
-      const hasKeptFolders = diskFiles.stat(`${target}/${KEPT_FOLDER}`) !== undefined;
-      await removeUnfinished(target);
-      if (keeping.abandonCopies() || await keeping.makeRoom(true)) continue;
-      if (!hasKeptFolders) throw error;
-      bar.erase();
-      log.notice("the disk is full, so this backup keeps no deleted or replaced files");
-      keeping.isOutOfRoom = true;
-    }
-  }
-}
-
-async function backUpOnce(attempt: Attempt): Promise<number> {
-  const { config, log, print, source, copy, openCheck, keeping, bar, stop } = attempt;
-  const { style, folder, folder: { path: to, target, previous } } = attempt;
-  const { isJson } = config.check;
-  const { watch, lostAccess, ...run } = openReport(isJson ? undefined : bar, print, stop);
-  const { account } = run;
-  if (previous !== undefined) requireKeysOf(previous, source, config);
+async function createRequest(
+  config: Config,
+  source: string,
+  previous: string | undefined,
+  watch: BackupWatch,
+): Promise<BackupRequest> {
   if (previous !== undefined && await isUnusedBackup(source)) {
     watch.lacks = (subject) => refuseUnfinishedCopy(source, subject);
   }
+  // A hard link would change the link count of a file in a read-only folder.
+  const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
+  const { acceptedRemovals, backupKeepMs: keepMs, backupMayLink: mayLink } = config;
+  return { source, previous, acceptedRemovals, keepMs, mayLink, files, watch };
+}
+
+/** Copies the source into the staging directory, and checks the copy. */
+async function fillStaging(run: Run): Promise<BackupSummary> {
+  const { config, log, copy, openCheck, request, disk, folder: { target } } = run;
+  const { source, previous, files, watch } = request;
+  const { account, leftOut, doubts } = run.report;
+  if (previous !== undefined) requireKeysOf(previous, source, config);
+  await requireRoom(run);
+  await createStaging(target);
   for (const command of await unfinishedImportsOf(source).list()) {
     await unfinishedImportsOf(target).add(command);
     log.notice(`the backup is incomplete, because \`${command}\` has not finished`);
@@ -184,38 +153,68 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
   const checkKey = createKeyCheck(target, config.encryptionKeys, diskFiles);
   const knownDamage = new DamagedObjects(source);
   const damaged = new DamagedObjects(target);
-  // A hard link would change the link count of a file in a read-only folder.
-  const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
-  const placing = new BackupFiles(files, watch);
-  const job = { source, target, previous, files, placing, keeping, watch };
+  const placing = new BackupFiles(files, watch, (path, stat) => disk.canClone(path, stat));
   const isFromMirror = statMark(source) !== undefined;
-  const summary = await copy({ ...job, isFromMirror, acceptedRemovals: config.acceptedRemovals });
+  const summary = await copy({ ...request, target, placing, isFromMirror });
   const hasBlocks = summary.kind === "content";
   {
     // A repair moves damaged blocks aside, so that the next backup does not reuse them.
     const check = { ...config.check, isRepair: hasBlocks };
-    await using store = await openCheck({ ...config, dataDir: target, check }, log);
-    await runCheck(store, { ...watch, ...run, purpose: "backup", checkKey, damaged });
+    await using store = await openCheck({ ...config, dataDir: target, check }, log, true);
+    const findings = { account, leftOut, doubts, damaged };
+    await runCheck(store, { ...watch, ...findings, purpose: "backup", checkKey });
   }
   if (hasBlocks) carryDamage(knownDamage, damaged, account);
-  stop.throwIfAborted();
-  const dropped = await finishBackup(folder, source, hasBlocks ? "cluster.db" : "catalog.db");
-  const kept = hasBlocks ? undefined : summary.kept && withoutDropped(summary.kept, dropped);
-  if (isJson) {
-    const result = { to, summary: { ...summary, kept }, account };
-    print(JSON.stringify({ ...result, ...(lostAccess.count > 0 && { lostAccess }) }));
+  await watch.pace(0);
+  return summary;
+}
+
+/** Deletes the kept files that are due, or throws StartError if the run would still not fit. */
+async function requireRoom(run: Run): Promise<void> {
+  const { measure, request, disk } = run;
+  const need = await measure(request, disk);
+  const space = disk.findSpace();
+  const missingBytes = findMissingBytes(need, space, request.keepMs);
+  if (missingBytes > 0) throw new StartError(await describeNoRoom(run, need, space, missingBytes));
+  for (const time of need.listDue(request.keepMs)) {
+    await request.watch.pace(0);
+    await Deno.remove(time.path, { recursive: true });
+  }
+}
+
+async function explainFailure(run: Run, error: unknown): Promise<unknown> {
+  const { measure, request, disk, folder: { path } } = run;
+  const refusal = (message: string) =>
+    new StartError(`no bucket was saved: ${message}`, { cause: error });
+  if (error instanceof StartError) return refusal(error.message);
+  const damage = isDamage(error) && findDatabaseDamage(path, hasDamagedPage);
+  if (damage) return new StartError(`${damage.message}: set --to to a new directory`);
+  if (!isDiskFull(error)) return error;
+  if (errorCodeOf(error instanceof Error ? error.cause ?? error : error) === "EFBIG") {
+    return refusal(`a file is too large for the disk of ${path}: set --to to another disk`);
+  }
+  // A quota or another program has left less room than the run needs, whatever the disk reports.
+  const need = await measure(request, disk);
+  const space = disk.findSpace();
+  const freeBytes = Math.min(space.freeBytes, need.writtenBytes - 1);
+  return refusal(await describeNoRoom(run, need, { ...space, freeBytes }));
+}
+
+function printResult(run: Run, summary: BackupSummary): void {
+  const { config, log, print, style, folder: { path: to, previous } } = run;
+  const { account, lostAccess } = run.report;
+  const hasBlocks = summary.kind === "content";
+  if (config.check.isJson) {
+    print(JSON.stringify({ to, summary, account, ...(lostAccess.count > 0 && { lostAccess }) }));
   } else {
-    bar.erase();
     if (hasBlocks) describeDiskTotals(style, summary.disks).forEach((line) => print(line));
     if (hasBlocks && previous !== undefined && config.backupKeepMs !== 0) print(NOTHING_KEPT);
-    if (kept !== undefined) print(describeKept(to, kept, style));
+    if (!hasBlocks && summary.kept) print(describeKept(to, summary.kept, style));
     if (!hasBlocks && summary.symlinks) print(describeSymlinks(summary.symlinks));
     if (lostAccess.count > 0) print(describeLostAccess(lostAccess));
     print(account.summarize(`${to} has ${summaryText(summary, style)}`, style));
   }
-  const space = findSpace(to);
-  const available = space && kept ? spaceWithout(space, kept) : space;
-  const full = findSpaceProblem("the disk of the backup", available, config.diskAlertPercent);
+  const full = findSpaceProblem("the disk of the backup", findSpace(to), config.diskAlertPercent);
   if (full !== undefined) log.notice(describeProblem(full));
   if (!makePrivate(diskFiles, to)) {
     log.notice(
@@ -223,14 +222,6 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
         "permissions: mount its disk for this user with umask=077",
     );
   }
-  return account.exitCode;
-}
-
-/** Counts the space of kept files as free, because they give way to the next backup. */
-function spaceWithout(space: DiskSpace, kept: KeptTotals): DiskSpace {
-  // exfat-fuse reports its clusters as inodes.
-  const inodes = Math.max(kept.files, Math.ceil(space.totalFiles * kept.bytes / space.totalBytes));
-  return { ...space, freeBytes: space.freeBytes + kept.bytes, freeFiles: space.freeFiles + inodes };
 }
 
 /** Returns the account, and the watch that fills it. Without a `bar`, nothing is printed. */
@@ -287,14 +278,9 @@ function refuseUnfinishedCopy(source: string, subject: string): never {
 }
 
 function describeKept(to: string, kept: KeptTotals, style: ReportStyle): string {
-  const { files, bytes, added, evicted } = kept;
-  const contents = `${to}/${KEPT_FOLDER} has ${count(files, "file")} of ${formatBytes(bytes)}` +
+  const { files, bytes, added } = kept;
+  return `${to}/${KEPT_FOLDER} has ${count(files, "file")} of ${formatBytes(bytes)}` +
     `${style.details([added, "new"])} that the source has deleted or replaced`;
-  const first = evicted[0];
-  const { length } = evicted;
-  if (first === undefined) return contents;
-  const names = oneLine(first) + (length > 1 ? ` and ${length - 1} more` : "");
-  return `${contents}. To save space, zs3 deleted ${count(length, "file")} early: ${names}`;
 }
 
 function describeSymlinks(links: number): string {

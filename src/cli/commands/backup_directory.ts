@@ -14,7 +14,7 @@ import { shell } from "../../base/shell.ts";
 import { exists } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
-import { type DroppedFile, moveKept } from "../../standalone/maintenance/kept_folder.ts";
+import { moveKept } from "../../standalone/maintenance/kept_folder.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { readJsonFile } from "../../base/disk/small_files.ts";
 
@@ -44,8 +44,9 @@ export interface BackupDirectory extends Disposable {
 }
 
 /**
- * Locks the backup. Throws StartError if the target overlaps the data directory, is being
- * written by another backup, or holds anything but an unused backup.
+ * Locks the backup, and removes the staging directory of a failed run. Throws StartError if the
+ * target overlaps the data directory, is being written by another backup, or holds anything but an
+ * unused backup.
  */
 export async function beginBackup(to: string, dataDir: string): Promise<BackupDirectory> {
   const unmounted = findUnmountedReason(to);
@@ -63,13 +64,13 @@ export async function beginBackup(to: string, dataDir: string): Promise<BackupDi
   const marker = await Deno.lstat(`${path}.partial/${UNFINISHED}`).catch(() => undefined);
   if (marker !== undefined) await removeUnfinished(`${path}.partial`);
   const target = `${path}.zs3-partial`;
+  await removeUnfinished(target);
   const lock = held.move();
   return { path, target, previous, [Symbol.dispose]: () => lock.dispose() };
 }
 
-/** Creates an empty staging directory, in place of that of a failed backup. */
+/** Creates an empty staging directory. */
 export async function createStaging(target: string): Promise<void> {
-  await removeUnfinished(target);
   // The backup does not have the permissions of the source's folders.
   await Deno.mkdir(target, { recursive: true, mode: PRIVATE_FOLDER });
   await Deno.writeTextFile(`${target}/${UNFINISHED}`, "");
@@ -83,7 +84,7 @@ export async function finishBackup(
   { path, target, previous }: BackupDirectory,
   dataDir: string,
   databaseName: string,
-): Promise<DroppedFile[]> {
+): Promise<void> {
   const database = await stateOf(target, databaseName);
   const mark: Mark = { format: 1, of: dataDir, made: new Date().toISOString(), database };
   await Deno.writeTextFile(`${target}/${MARK}`, `${JSON.stringify(mark, undefined, 2)}\n`);
@@ -92,13 +93,21 @@ export async function finishBackup(
   if (previous !== undefined) await Deno.rename(path, oldOf(path));
   await Deno.rename(target, path);
   await diskFiles.sync(dirname(path));
-  return previous === undefined ? [] : await removeReplaced(path);
+  if (previous !== undefined) await removeReplaced(path);
 }
 
-async function removeReplaced(path: string): Promise<DroppedFile[]> {
-  const dropped = await moveKept(diskFiles, oldOf(path), path);
+async function removeReplaced(path: string): Promise<void> {
+  try {
+    await moveKept(diskFiles, oldOf(path), path);
+  } catch (cause) {
+    if (!isDiskFull(cause)) throw cause;
+    throw new StartError(
+      `the disk of ${path} is full, so some deleted or replaced files are still in ` +
+        `${oldOf(path)}: free some space, and the next backup moves them`,
+      { cause },
+    );
+  }
   await removeUnfinished(oldOf(path));
-  return dropped;
 }
 
 /**

@@ -1,67 +1,39 @@
-/** Defines what all kinds of backup share: progress reporting and the placement of files. */
+/** Defines what all kinds of backup share: the job, its progress and its summary. */
 
-import { Buffer } from "node:buffer";
+import { DAY_MS } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
-import {
-  type Files,
-  ifOwner,
-  isUnreadable,
-  type OpenFile,
-  unlessUnreadable,
-  WRITE_BUFFER_BYTES,
-} from "../../base/disk/files.ts";
+import { type Files, isUnreadable } from "../../base/disk/files.ts";
+import type { BackupFiles } from "./backup_files.ts";
 import type { CheckWatch, DiskTotals } from "./check.ts";
-import { applyAccess } from "../../base/disk/file_access.ts";
-import { KiB, MiB } from "../../base/limits.ts";
 
 export const BACKUP_CONCURRENCY = 8;
 
 /** The folder in which a backup keeps the files that it has dropped or replaced. */
 export const KEPT_FOLDER = ".missing";
+/** The retention period of kept files without `--keep`. */
+export const KEEP_MS_DEFAULT = 30 * DAY_MS;
 
-/** A file with fewer bytes in holes is copied whole. */
-const HOLE_BYTES_MIN = MiB;
-/** The smallest hole that common file systems can store. */
-const EMPTY_BLOCK = new Uint8Array(4 * KiB);
-
-/** One run of `zs3 backup`. All paths are absolute. */
-export interface BackupJob {
+/** The inputs of `zs3 backup`. All paths are absolute. */
+export interface BackupRequest {
   readonly source: string;
-  readonly target: string;
   /** The previous backup, whose unchanged files are reused. */
   readonly previous: string | undefined;
-  /** Whether the source is a mirror, whose times of arrival can be missing or outdated. */
-  readonly isFromMirror?: boolean;
   /** The buckets whose files the backup gives up even after what looks like an accident. */
   readonly acceptedRemovals?: readonly string[];
+  /** The retention period for all kept files, 0 to keep none, or undefined without `--keep`. */
+  readonly keepMs: number | undefined;
+  /** Whether the backup may have hard links to a single server's files, as with `--link`. */
+  readonly mayLink: boolean;
   readonly files: Files;
-  readonly placing: BackupFiles;
-  readonly keeping: Keeping;
   readonly watch: BackupWatch;
 }
 
-/** The state of `KEPT_FOLDER` that all attempts of one backup share. */
-export interface Keeping {
-  /** The retention period for all kept files, 0 to keep none, or undefined without `--keep`. */
-  readonly keepMs: number | undefined;
-  /** The files that `makeRoom` has deleted early, as `TIME/BUCKET/PATH`. */
-  readonly evicted: readonly string[];
-  /** Deletes kept files of the previous backup if the new one needs their space. */
-  makeRoom(): Promise<unknown>;
-  /** Returns whether the disk can spare `bytes` for further copies in place of hard links. */
-  claimRoom(bytes: number, usage: CopiesUsage): boolean;
-  /** Returns whether uploads need the space that such copies already take. */
-  needsRoomOf(usage: CopiesUsage): boolean;
-  /** Whether `keepMs` is 0 only because the disk has filled up. */
-  readonly isOutOfRoom?: boolean;
-}
-
-/** The use of a disk that has both served folders and their backup. */
-export interface CopiesUsage {
-  /** The size of the backup's copies that hard links could replace. */
-  readonly heldBytes: number;
-  /** The size of the current files of all buckets on that disk. */
-  readonly liveBytes: number;
+/** One run of `zs3 backup`, which fills the directory `target`. */
+export interface BackupJob extends BackupRequest {
+  readonly target: string;
+  /** Whether the source is a mirror, whose times of arrival can be missing or outdated. */
+  readonly isFromMirror?: boolean;
+  readonly placing: BackupFiles;
 }
 
 export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
@@ -72,7 +44,7 @@ export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
    * A deletion that the previous backup has recorded is not reported again.
    */
   deleted?(subject: string): void;
-  /** Reports an object or version whose copy is a hard link to a file of a served folder. */
+  /** Reports an object or version whose copy is a hard link to the server's file. */
   shared?(subject: string): void;
   /** Reports a file or folder whose copy cannot have the same group, mode or ACL. */
   accessDiffers?(subject: string, difference: string): void;
@@ -88,8 +60,8 @@ export interface KeptTotals {
   readonly bytes: number;
   /** The number of files that this run has put there. */
   readonly added: number;
-  /** The files that this run has deleted early to save space, as `TIME/BUCKET/PATH`. */
-  readonly evicted: readonly string[];
+  /** A field of the JSON report that scripts may read. No file is deleted early. */
+  readonly evicted: readonly [];
 }
 
 /** The contents of a backup. `linked` counts the hard-linked files, and `copied` the others. */
@@ -128,128 +100,4 @@ export function reportUnreadable(watch: BackupWatch, subject: string, error: unk
 /** Marks the failure of an asynchronous read of the source, as `readSource` does. */
 export function markUnreadable(error: unknown): unknown {
   return isUnreadable(error) ? new UnreadableSource(systemReason(error), { cause: error }) : error;
-}
-
-/** Returns the bytes that a copy on the file's own file system saves by keeping the holes. */
-export function measureHoles(files: Files, path: string, size: number): number {
-  if (size < HOLE_BYTES_MIN) return 0;
-  const bytes = unlessUnreadable(() => files.findDetails(path))?.holeBytes ?? 0;
-  return bytes < HOLE_BYTES_MIN ? 0 : Math.min(bytes, size);
-}
-
-/** Places immutable files into a backup, as hard links if possible and otherwise as copies. */
-export class BackupFiles {
-  readonly #files: Files;
-  readonly #watch: Pick<BackupWatch, "pace">;
-  linked = 0;
-  copied = 0;
-
-  constructor(files: Files, watch: Pick<BackupWatch, "pace">) {
-    this.#files = files;
-    this.#watch = watch;
-  }
-
-  /**
-   * Links or copies `from` to `to`. `isExpected` is called once the file is linked or open, to
-   * confirm that it is the wanted one. Returns false if it is not, or if the file is gone. A copy
-   * is unaffected by a concurrent replacement of `from`, and is durable when this resolves.
-   */
-  async place(
-    from: string,
-    to: string,
-    mtimeMs: number,
-    isExpected: () => boolean,
-    mayLink = true,
-  ): Promise<boolean> {
-    if (mayLink && this.#files.link(from, to)) {
-      if (isExpected()) {
-        this.linked++;
-        return true;
-      }
-      this.#files.remove(to);
-      return false;
-    }
-    const access = readSource(() => this.#files.findAccess(from));
-    using source = readSource(() => this.#files.open(from));
-    if (source === undefined || !isExpected()) return false;
-    await this.#copy(source, from, to, mtimeMs);
-    try {
-      applyAccess(this.#files, to, access);
-    } catch {
-      // The target's file system has no permissions.
-    }
-    this.copied++;
-    return true;
-  }
-
-  /**
-   * Copies a file that must not be hard-linked, because its unused ranges may still be written.
-   * Returns false if the file is gone.
-   */
-  async placeCopy(from: string, to: string, mtimeMs: number): Promise<boolean> {
-    using source = readSource(() => this.#files.open(from));
-    if (source === undefined) return false;
-    await this.#copy(source, from, to, mtimeMs);
-    return true;
-  }
-
-  async write(bytes: Uint8Array, to: string, mtimeMs: number): Promise<void> {
-    using target = this.#files.create(to);
-    await target.write(bytes);
-    ifOwner(() => target.setMtime(mtimeMs));
-    await target.sync();
-    this.copied++;
-  }
-
-  async #copy(source: OpenFile, from: string, to: string, mtimeMs: number): Promise<void> {
-    try {
-      using target = this.#files.create(to);
-      const buffer = new Uint8Array(WRITE_BUFFER_BYTES);
-      const keepsHoles = this.#keepsHoles(from, to);
-      let offset = 0;
-      let lastByte: Uint8Array | undefined;
-      while (true) {
-        const count = await source.read(buffer).catch((e) => Promise.reject(markUnreadable(e)));
-        if (count === 0) break;
-        const bytes = buffer.subarray(0, count);
-        await (keepsHoles ? writeSparse(target, bytes, offset) : target.write(bytes));
-        offset += count;
-        if (keepsHoles) lastByte = bytes.slice(-1);
-        await this.#watch.pace(count);
-      }
-      if (lastByte !== undefined) {
-        // A hole at the end does not extend the file.
-        target.seekSync(offset - 1);
-        await target.write(lastByte);
-      }
-      ifOwner(() => target.setMtime(mtimeMs));
-      await target.sync();
-    } catch (error) {
-      this.#files.remove(to);
-      throw error;
-    }
-  }
-
-  /** Only the source's file system is known to support holes. Some others cannot even seek. */
-  #keepsHoles(from: string, to: string): boolean {
-    const stat = unlessUnreadable(() => this.#files.stat(from));
-    return stat !== undefined && measureHoles(this.#files, from, stat.size) > 0 &&
-      this.#files.stat(to)?.dev === stat.dev;
-  }
-}
-
-/** Writes `bytes` at `offset` of a new file, and skips the blocks that contain only zeros. */
-async function writeSparse(target: OpenFile, bytes: Uint8Array, offset: number): Promise<void> {
-  const isEmptyAt = (at: number): boolean => {
-    const block = bytes.subarray(at, at + EMPTY_BLOCK.length);
-    return Buffer.compare(block, EMPTY_BLOCK.subarray(0, block.length)) === 0;
-  };
-  for (let start = 0; start < bytes.length; start += EMPTY_BLOCK.length) {
-    let end = start;
-    while (end < bytes.length && !isEmptyAt(end)) end += EMPTY_BLOCK.length;
-    if (end === start) continue;
-    target.seekSync(offset + start);
-    await target.write(bytes.subarray(start, end));
-    start = end;
-  }
 }

@@ -204,10 +204,10 @@ export const COMMAND_TABLE = {
     group: "Data",
     summary: "Copy the data directory and verify the copy. The server may keep running.",
     example: "zs3 backup --data-dir=/srv/s3 --to=/mnt/backup/s3",
-    flags: ["to", "keep", "accept-removals", ...DATA, ...PEERS, "json"],
+    flags: ["to", "keep", "link", "accept-removals", ...DATA, ...PEERS, "json"],
     flagHelp: {
       keep:
-        "How long the backup of a single server keeps replaced and deleted files in .missing, if there is room: a duration such as 90d, forever, or off. A run without it uses 30d, but never shortens the time of files that are already kept.",
+        "How long the backup of a single server keeps replaced and deleted files in .missing: a duration such as 90d, forever, or off. A run without it uses 30d, but never shortens the time of files that are already kept.",
     },
     actions: [{ usage: "--to=TARGET", dataDir: "opens", detectsNode: true }],
   },

@@ -7,7 +7,7 @@ import { DEFAULT_KEY_PAIR, type KeyPair } from "../../api/auth/keyring.ts";
 import { type Arguments, type Command, type HelpRequest, parseArguments } from "./arguments.ts";
 import { parseCacheRequest, parseDeclaredCaches } from "./caches.ts";
 import { parseMemberFolders } from "./member_folders.ts";
-import { parseCheck, parseSecondDirectory } from "./maintenance.ts";
+import { listBackupFlags, parseCheck, parseSecondDirectory } from "./maintenance.ts";
 import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
 import { isLoopback } from "../../base/http/this_machine.ts";
 import { DAY_MS } from "../../base/quantities.ts";
@@ -189,6 +189,9 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     backupTo: parseSecondDirectory("backup", command, settings),
     acceptedRemovals: parseBucketNames(settings, "accept-removals"),
     backupKeepMs: command === "backup" ? parseKeepFlag(settings).keepMs : undefined,
+    backupMayLink: settings.value("link") ?? false,
+    /** The flags that a backup repeats, as they were given, in a command that it advises. */
+    backupFlags: command === "backup" ? listBackupFlags(settings) : [],
     /** The given settings that have no effect, as the operator wrote them, such as `--address`. */
     withoutEffect: [
       ...REMOVED_FLAG_NAMES.flatMap((name) => settings.findOrigin(name) ?? []),

@@ -31,6 +31,15 @@ export function parseCheck(settings: Settings) {
   };
 }
 
+/** Lists the flags of a backup's command line, except for its paths, `--link` and secrets. */
+export function listBackupFlags(settings: Settings): string[] {
+  return (["config", "accept-removals", "json", "keep"] as const).flatMap((name) => {
+    const given = settings.find(name);
+    if (given?.origin !== `--${name}`) return [];
+    return name === "json" && settings.value(name) ? "--json" : `--${name}=${given.text}`;
+  });
+}
+
 /**
  * Returns the second directory of the command `owner`, or undefined if another command runs. Throws
  * UsageError if the flag is missing or names the data directory.

@@ -14,7 +14,9 @@ import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
 import type { DiskRoom } from "../../jobs/quotas/disk_room.ts";
 import type { Job } from "../../jobs/scheduler.ts";
 import type { EventSource } from "../../store/listeners.ts";
-import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupJob, BackupRequest, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
+import type { BackupNeed } from "../../jobs/maintenance/backup_room.ts";
 import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
@@ -48,10 +50,14 @@ export interface DeploymentKind {
   openOffline(config: Config, log: Log, files?: Files): Promise<OfflineStore>;
   /** Opens the listing of `zs3 index`. Absent if the offline store provides it. */
   openListing?(config: Config, log: Log): Promise<Listing>;
-  /** Opens `config.dataDir`, an absolute path, for `zs3 check`. */
-  openCheck(config: Config, log: Log): Promise<Checkable & AsyncDisposable>;
+  /** Opens `config.dataDir`, an absolute path, for `zs3 check` or for the check of a new backup. */
+  openCheck(config: Config, log: Log, isNewBackup?: boolean): Promise<Checkable & AsyncDisposable>;
   /** Copies a data directory that may be in use. Absent if the directory has no metadata. */
-  backup?(job: BackupJob): Promise<BackupSummary>;
+  readonly backup?: {
+    /** Changes nothing. Throws StartError if the previous backup must not be replaced. */
+    measure(request: BackupRequest, disk: BackupDisk): Promise<BackupNeed>;
+    copy(job: BackupJob): Promise<BackupSummary>;
+  };
 }
 
 /** An open store, together with the behavior that is specific to its kind. */

@@ -3,11 +3,15 @@
 import { systemRandom } from "../../base/async/clock.ts";
 import { clusterPath, lockDataDir } from "../../base/disk/data_dir.ts";
 import { openDatabase } from "../../base/disk/database.ts";
+import { rebuildDatabase } from "../../base/disk/database_rebuild.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { ContentBackup } from "../../cluster/peers/maintenance/content_backup.ts";
+import { measureContent } from "../../cluster/peers/maintenance/content_backup_need.ts";
 import { ContentCheck } from "../../cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
-import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupJob, BackupRequest, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
+import type { BackupNeed } from "../../jobs/maintenance/backup_room.ts";
 import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Config } from "../config/config.ts";
 import { hasOnlyBlocks } from "./data_dir.ts";
@@ -42,8 +46,8 @@ export async function openCheck(config: Config): Promise<Checkable & AsyncDispos
   };
 }
 
-export async function backup(job: BackupJob): Promise<BackupSummary> {
-  const { source, target, previous } = job;
+export async function measureBackup(request: BackupRequest, disk: BackupDisk): Promise<BackupNeed> {
+  const { source, previous } = request;
   const readId = (path: string) => Deno.readTextFile(`${path}/.node_id`).catch(() => undefined);
   if (previous !== undefined && await readId(previous) !== await readId(source)) {
     throw new StartError(
@@ -51,6 +55,12 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
         "restore it, delete it, or set --to to another directory",
     );
   }
+  using view = ContentView.open(source, diskFiles);
+  return await measureContent(request, view, disk);
+}
+
+export async function backup(job: BackupJob): Promise<BackupSummary> {
+  const { source, target, watch } = job;
   using view = ContentView.open(source, diskFiles);
   diskFiles.makeDirectory(`${target}/.cas`, PRIVATE_FOLDER);
   const path = clusterPath(target);
@@ -62,6 +72,7 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
   } finally {
     database.close();
   }
+  await rebuildDatabase(path, () => watch.pace(0));
   await diskFiles.copy(`${source}/.node_id`, `${target}/.node_id`);
   for (const file of [path, `${target}/.node_id`]) await diskFiles.sync(file);
   return summary;

@@ -42,7 +42,7 @@ import { exposeBlockTotals, exposeDisks, exposeNode } from "../metrics/cluster_m
 import { exposeValues } from "../metrics/descriptions.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus } from "./deployment.ts";
-import { backup, nodeIntegrity, openCheck } from "./node_maintenance.ts";
+import { backup, measureBackup, nodeIntegrity, openCheck } from "./node_maintenance.ts";
 import {
   DRAINED,
   logFault,
@@ -71,7 +71,7 @@ export const PEERS: DeploymentKind = {
   openOffline: openOfflineNode,
   openListing,
   openCheck,
-  backup,
+  backup: { measure: measureBackup, copy: backup },
 };
 
 /** The free space below which no ballast is created. */

@@ -68,8 +68,11 @@ export const STANDALONE: DeploymentKind = {
     if (!hasBuckets) await findDataDir(config.dataDir);
     return await openSnapshot(config);
   },
-  openCheck: async (config, log) => await (await loadMaintenance()).openCheck(config, log),
-  backup: async (job) => await (await loadMaintenance()).backup(job),
+  openCheck: async (...args) => await (await loadMaintenance()).openCheck(...args),
+  backup: {
+    measure: async (request, disk) => await (await loadMaintenance()).measureBackup(request, disk),
+    copy: async (job) => await (await loadMaintenance()).backup(job),
+  },
 };
 
 /** The free space below which no ballast is created, and the interval between the attempts. */

@@ -3,6 +3,7 @@
 import { systemClock, systemRandom } from "../../base/async/clock.ts";
 import { catalogPath, serverUserPath } from "../../base/disk/data_dir.ts";
 import { openDatabase } from "../../base/disk/database.ts";
+import { rebuildDatabase } from "../../base/disk/database_rebuild.ts";
 import { succeeds } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
@@ -16,16 +17,28 @@ import {
   openFileTree,
 } from "../../standalone/files/file_tree.ts";
 import { foldersPath } from "../../standalone/files/bucket_places.ts";
+import { SumStore } from "../../standalone/files/sums/sum_store.ts";
+import { sumsPath, SumTable } from "../../standalone/files/sums/sum_table.ts";
+import type { BackupSides } from "../../standalone/maintenance/backup_context.ts";
+import { StoreNeed } from "../../standalone/maintenance/backup_need.ts";
 import { checkKept } from "../../standalone/maintenance/kept_folder.ts";
 import { StoreBackup } from "../../standalone/maintenance/store_backup.ts";
 import { StoreCheck } from "../../standalone/maintenance/store_check.ts";
+import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { keyFilePath } from "../../store/encryption/key_file.ts";
-import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupJob, BackupRequest, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
+import type { BackupNeed } from "../../jobs/maintenance/backup_room.ts";
 import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Config } from "../config/config.ts";
 import { outageLog } from "../log/log.ts";
 
-export async function openCheck(config: Config, log: Log): Promise<Checkable & AsyncDisposable> {
+/** The check of a new backup also records the piece sums of the files that it reads. */
+export async function openCheck(
+  config: Config,
+  log: Log,
+  isNewBackup = false,
+): Promise<Checkable & AsyncDisposable> {
   const { dataDir, durability, check: { isRepair, acceptsDamaged } } = config;
   if (isRepair) {
     const store = await openFileStore({ dataDir, durability, ...outageLog(log) });
@@ -35,42 +48,58 @@ export async function openCheck(config: Config, log: Log): Promise<Checkable & A
     };
   }
   const view = openCatalog(dataDir);
-  const store = { catalog: view, tree: openSourceTree(dataDir, view), files: diskFiles };
+  const sums = isNewBackup ? new SumStore({ table: new SumTable(dataDir, diskFiles) }) : undefined;
+  const store = { catalog: view, tree: openSourceTree(dataDir, view), files: diskFiles, sums };
   return {
     async check(watch, from) {
       const summary = await new StoreCheck(store, watch).run(from);
       await checkKept(diskFiles, dataDir, watch);
       return summary;
     },
-    [Symbol.asyncDispose]: () => Promise.resolve(view[Symbol.dispose]()),
+    async [Symbol.asyncDispose]() {
+      view[Symbol.dispose]();
+      if (sums === undefined) return;
+      sums[Symbol.dispose]();
+      await diskFiles.sync(sumsPath(dataDir));
+    },
   };
 }
 
+export async function measureBackup(request: BackupRequest, disk: BackupDisk): Promise<BackupNeed> {
+  using opened = new DisposableStack();
+  return await new StoreNeed(openSides(request, opened), disk).measure();
+}
+
 export async function backup(job: BackupJob): Promise<BackupSummary> {
-  const { source, target, previous } = job;
-  using view = openCatalog(source);
+  const { source, target, watch } = job;
+  using opened = new DisposableStack();
+  const sides = openSides(job, opened);
   const path = catalogPath(target);
-  await view.copyTo(path);
-  using previousView = previous === undefined ? undefined : openCatalog(previous);
-  const database = openDatabase(path);
-  try {
-    const summary = await new StoreBackup({
-      ...job,
-      source: { view, tree: openSourceTree(source, view) },
-      target: { database, tree: openTree(target) },
-      previous: previous && previousView
-        ? { view: previousView, tree: openTree(previous) }
-        : undefined,
-    }).run();
-    await copyKeys(source, target);
-    markServerUser(source, target);
-    // If the backup is copied over a data directory, this replaces the list of its served folders.
-    await replaceFile(diskFiles, foldersPath(target), "{}\n");
-    return summary;
-  } finally {
-    database.close();
-    await diskFiles.sync(path);
-  }
+  await sides.source.view.copyTo(path);
+  const database = opened.adopt(openDatabase(path), (it) => it.close());
+  const options = { ...job, ...sides, target: { database, tree: openTree(target) } };
+  const summary = await new StoreBackup(options).run();
+  opened.dispose();
+  await rebuildDatabase(path, () => watch.pace(0));
+  await copyKeys(source, target);
+  markServerUser(source, target);
+  // If the backup is copied over a data directory, this replaces the list of its served folders.
+  await replaceFile(diskFiles, foldersPath(target), "{}\n");
+  await diskFiles.sync(path);
+  return summary;
+}
+
+function openSides(request: BackupRequest, opened: DisposableStack): BackupSides {
+  const { source, previous } = request;
+  const view = opened.use(openCatalog(source));
+  return {
+    ...request,
+    source: { view, tree: openSourceTree(source, view) },
+    previous: previous === undefined
+      ? undefined
+      : { view: opened.use(openCatalog(previous)), tree: openTree(previous) },
+    damaged: new DamagedObjects(source),
+  };
 }
 
 function openCatalog(dataDir: string): CatalogView {

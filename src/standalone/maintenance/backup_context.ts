@@ -2,7 +2,7 @@
 
 import type { Database } from "../../base/disk/database.ts";
 import { unlessUnreadable } from "../../base/disk/files.ts";
-import type { BackupJob } from "../../jobs/maintenance/backup.ts";
+import type { BackupJob, BackupRequest } from "../../jobs/maintenance/backup.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
@@ -12,27 +12,28 @@ import type { FileTree } from "../files/file_tree.ts";
 /** The number of attempts to copy something that keeps changing. */
 export const BACKUP_ROUNDS_MAX = 50;
 
-export interface StoreBackupOptions extends
-  Pick<
-    BackupJob,
-    "isFromMirror" | "acceptedRemovals" | "files" | "placing" | "keeping" | "watch"
-  > {
+/** The source and the earlier backup, which are examined before anything is written. */
+export interface BackupSides extends Omit<BackupRequest, "source" | "previous"> {
   readonly source: { readonly view: CatalogView; readonly tree: FileTree };
+  /** An earlier backup on the target's file system, whose unchanged files can be hard-linked. */
+  readonly previous: { readonly view: CatalogView; readonly tree: FileTree } | undefined;
+  /** The source's known damage. */
+  readonly damaged: DamagedObjects;
+}
+
+export interface StoreBackupOptions
+  extends BackupSides, Pick<BackupJob, "isFromMirror" | "placing"> {
   readonly target: {
     /** A private copy of the source's catalog. */
     readonly database: Database;
     /** The target directory, which contains only `.index` and `.tmp`. */
     readonly tree: FileTree;
   };
-  /** An earlier backup on the target's file system, whose unchanged files can be hard-linked. */
-  readonly previous?: { readonly view: CatalogView; readonly tree: FileTree } | undefined;
 }
 
 export interface BackupContext extends StoreBackupOptions {
   /** The session on the target's catalog. */
   readonly write: CatalogSession;
-  /** The source's known damage. */
-  readonly damaged: DamagedObjects;
   /** The target's directories that must be synced. */
   readonly folders: Set<string>;
 }
@@ -42,7 +43,7 @@ export interface BackupContext extends StoreBackupOptions {
  * outlasts the move of its temp file, for as long as the server is busy or stopped.
  */
 export function isPending(
-  { source, files }: BackupContext,
+  { source, files }: BackupSides,
   entry: ObjectSnapshot["entry"],
 ): boolean {
   if (entry?.action === "append") return false; // `copyAppended` completes the file.

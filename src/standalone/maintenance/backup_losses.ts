@@ -1,8 +1,7 @@
 /**
  * Keeps a backup from following an accident. A removal that takes a bucket's marker or directory
  * with it was not aimed at the bucket's files alone. The server replaces both, so the backup must
- * check for itself what it is about to give up. A bucket that was emptied by hand without that sign
- * relies on `.missing`, so the backup also refuses if that folder has no room for its files.
+ * check for itself what it is about to give up.
  */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
@@ -19,10 +18,10 @@ import { crossesMounts } from "../files/bucket_disks.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { walkBucket } from "../files/tree_walk.ts";
-import { type BackupContext, isPending } from "./backup_context.ts";
+import { type BackupSides, isPending } from "./backup_context.ts";
 import { isAlike, listStamps } from "./kept_folder.ts";
 
-type Previous = NonNullable<BackupContext["previous"]>;
+type Previous = NonNullable<BackupSides["previous"]>;
 
 interface FoundFile {
   readonly key: string;
@@ -36,10 +35,8 @@ interface Loss {
   readonly total: number;
 }
 
-const NO_ROOM = `, and ${KEPT_FOLDER} has no room for the missing files`;
-
 export class BackupLosses {
-  readonly #context: BackupContext;
+  readonly #context: BackupSides;
   /** Whether the source's catalog has recorded every change since the previous backup. */
   readonly #isContinued: boolean;
   /** The result of `DiskRecords.findReplacement` for each bucket at the start of the backup. */
@@ -47,7 +44,7 @@ export class BackupLosses {
   /** The number of absent files with which each bucket has passed. */
   readonly #passed = new Map<string, number>();
 
-  constructor(context: BackupContext, buckets: readonly string[], isContinued: boolean) {
+  constructor(context: BackupSides, buckets: readonly string[], isContinued: boolean) {
     this.#context = context;
     this.#isContinued = isContinued;
     for (const bucket of buckets) {
@@ -68,44 +65,17 @@ export class BackupLosses {
   }
 
   /**
-   * Returns the buckets that have lost most of their files by hand, of which the backup would drop
-   * some. `isDropped` receives the absolute path of a file in the previous backup.
-   */
-  async findEmptied(isDropped: (path: string) => boolean): Promise<Map<string, Loss>> {
-    const { previous } = this.#context;
-    const emptied = new Map<string, Loss>();
-    for (const bucket of this.#replacements.keys()) {
-      if (previous === undefined || !this.#isGuarded(previous, bucket)) continue;
-      const loss = await this.#findAbsent(previous, bucket);
-      const { absent, total } = loss;
-      if (2 * absent.length > total && absent.some(({ path }) => isDropped(path))) {
-        emptied.set(bucket, loss);
-      }
-    }
-    return emptied;
-  }
-
-  /** Throws StartError if `findEmptied` returns a bucket whose files have not merely moved. */
-  async requireKept(isDropped: (path: string) => boolean): Promise<void> {
-    const { previous } = this.#context;
-    if (previous === undefined) return;
-    for (const [bucket, loss] of await this.findEmptied(isDropped)) {
-      await this.#requireMoved(previous, bucket, loss, NO_ROOM);
-    }
-  }
-
-  /**
    * Records in the new backup which replacements it has checked. If this run gives up files, their
    * removal may still be running, so the next run checks once more.
    */
-  async save(): Promise<void> {
-    const { files, previous, target } = this.#context;
+  async save(target: FileTree): Promise<void> {
+    const { files, previous } = this.#context;
     for (const [bucket, id] of this.#replacements) {
       if (id === undefined) continue;
       const provisional = `${id} provisional`;
       const isFinal = !this.#passed.get(bucket) ||
         previous?.tree.records.findReplacement(bucket) === provisional;
-      const path = target.tree.records.replacementPath(bucket);
+      const path = target.records.replacementPath(bucket);
       await replaceFile(files, path, isFinal ? id : provisional);
     }
   }
@@ -131,15 +101,10 @@ export class BackupLosses {
     const loss = await this.#findAbsent(previous, bucket);
     const { length } = loss.absent;
     if (2 * length > loss.total && this.#passed.get(bucket) !== length) {
-      await this.#requireMoved(previous, bucket, loss);
+      const lost = await this.#countUnmoved(previous, loss.absent);
+      if (2 * lost > loss.total) throw this.#refusal(previous, bucket, lost, loss);
     }
     this.#passed.set(bucket, length);
-  }
-
-  /** Throws StartError if most of the bucket's files have not arrived anywhere else. */
-  async #requireMoved(previous: Previous, bucket: string, loss: Loss, detail = ""): Promise<void> {
-    const lost = await this.#countUnmoved(previous, loss.absent);
-    if (2 * lost > loss.total) throw this.#refusal(previous, bucket, lost, loss, detail);
   }
 
   async #findAbsent(previous: Previous, bucket: string): Promise<Loss> {
@@ -227,13 +192,12 @@ export class BackupLosses {
     bucket: string,
     lost: number,
     { absent, total }: Loss,
-    detail: string,
   ): StartError {
     const { files, source, acceptedRemovals = [] } = this.#context;
     const from = previous.tree.bucketPath(bucket);
     const to = source.tree.bucketPath(bucket);
-    // Hard links need no room, but an edit in a served folder would change the backup too.
-    const needsCopies = source.tree.places.folders.has(bucket) &&
+    // Hard links need no room, but an edit would change the backup too.
+    const needsCopies = !this.#context.mayLink &&
       2 * this.#measure(absent) < (findSpace(from)?.freeBytes ?? 0);
     const flags = !needsCopies && crossesMounts(files, from, to) === false ? "-aln" : "-an";
     const copy = shell`cp ${flags} ${`${from}/.`} ${to}`;
@@ -244,7 +208,7 @@ export class BackupLosses {
     const share = total === 1 ? "the only file" : `${lost} of the ${total} files`;
     const them = lost === 1 ? "it" : "them";
     return new StartError(
-      `${bucket} has lost ${share} that the earlier backup has${detail}, so that ` +
+      `${bucket} has lost ${share} that the earlier backup has, so that ` +
         `backup was not replaced: get ${them} back with \`${copy}\`, or add ${accept} if you ` +
         `removed ${them} on purpose` +
         (hasKept ? `. Files that earlier runs have dropped are in ${kept}` : ""),

@@ -1,18 +1,17 @@
 /**
  * Keeps the content that a repeated backup would drop or replace. Nothing distinguishes a
  * deliberate change from an accident, an attack or a copy that has not finished, so all of it stays
- * for the time of `--keep`, within the limits of kept_limits.ts. This file only prepares the
- * folders and the records. The previous backup stays whole until it is replaced, and then
- * `moveKept` runs.
+ * for the time of `--keep`. This file only prepares the folders and the records. The previous
+ * backup stays whole until it is replaced, and then `moveKept` runs.
  */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
-import { findDevice, findSpace } from "../../base/disk/disk_usage.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type FileStat, ignoreUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import { type BackupJob, KEPT_FOLDER, type KeptTotals } from "../../jobs/maintenance/backup.ts";
+import { isSameFile } from "../../jobs/maintenance/backup_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { isCache } from "../../store/quota.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
@@ -23,7 +22,6 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { copyTreeAccess } from "./backup_access.ts";
-import type { BackupLosses } from "./backup_losses.ts";
 import {
   groupStamps,
   KEPT_CATALOG,
@@ -36,30 +34,24 @@ import {
   stampOf,
   sumBytes,
 } from "./kept_folder.ts";
-import { type BackupDisk, limitOf, selectKept, withEmptied } from "./kept_limits.ts";
 
 interface Side {
   readonly read: CatalogSession;
   readonly tree: FileTree;
 }
 
-export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keeping" | "watch"> {
+export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keepMs" | "watch"> {
   readonly source: Pick<Side, "tree">;
   /** The new backup, which has all of its objects. */
   readonly target: Side;
   readonly previous: Side;
   /** Whether the source's catalog has recorded every change since the previous backup. */
   readonly isContinued: boolean;
-  /** The size of the previous backup's copies that the new one has replaced with hard links. */
-  readonly releasedBytes: number;
-  readonly losses: Pick<BackupLosses, "findEmptied">;
   /** Receives the directories to sync. */
   readonly folders: Set<string>;
 }
 
 export class KeptFiles {
-  /** The absolute paths of the files that this run drops, and has no room to keep. */
-  readonly refused = new Set<string>();
   readonly #options: KeptFilesOptions;
   readonly #stamp = stampOf(Date.now());
 
@@ -69,52 +61,17 @@ export class KeptFiles {
 
   /** Returns undefined if there is nothing to keep. */
   async run(): Promise<KeptTotals | undefined> {
-    const { files, keeping, previous: { tree: { dataDir } } } = this.#options;
-    if (keeping.keepMs === 0) return undefined;
-    const { current } = groupStamps(files, dataDir, keeping.keepMs);
+    const { files, keepMs, previous: { tree: { dataDir } } } = this.#options;
+    if (keepMs === 0) return undefined;
+    const { current } = groupStamps(files, dataDir, keepMs);
     const found = [...await readKeptTimes(files, dataDir, current), await this.#findLost()];
     for (const [index, time] of found.entries()) found[index] = await this.#withHashes(time);
-    const { times: absent, backupBytes } = await this.#withoutArrived(found);
-    const disk = { backupBytes, ...this.#measureDisk(found) };
-    const times = await Array.fromAsync(absent, (time) => this.#markEmptied(time, disk));
-    const kept = withEmptied(times, selectKept(times, limitOf(times, disk)), disk);
-    const evicted = [...keeping.evicted];
-    let added = 0;
-    for (const time of times) {
-      const staying = time.files.filter((file) => kept.has(file));
-      if (staying.length > 0) await this.#prepare({ ...time, files: staying });
-      if (time.stamp === this.#stamp) added = staying.length;
-      for (const file of time.files) {
-        if (kept.has(file) || file.path === KEPT_CATALOG) continue;
-        evicted.push(time.stamp + file.path);
-        if (time.stamp === this.#stamp) this.refused.add(file.from);
-      }
-    }
-    if (kept.size + evicted.length === 0) return undefined;
-    return { files: kept.size, bytes: sumBytes([...kept]), added, evicted };
-  }
-
-  /**
-   * Names the buckets that this run finds emptied, if the allowance cannot hold their files. The
-   * space by which the backup has shrunk does not count, because new files may take it later.
-   */
-  async #markEmptied(time: KeptTime, disk: BackupDisk): Promise<KeptTime> {
-    if (time.stamp !== this.#stamp) return time;
-    const allowed = selectKept([time], limitOf([{ ...time, backupBytes: 0 }], disk));
-    const dropped = new Set(time.files.filter((it) => !allowed.has(it)).map(({ from }) => from));
-    if (dropped.size === 0) return time;
-    const emptied = await this.#options.losses.findEmptied((path) => dropped.has(path));
-    return { ...time, emptied: [...emptied.keys()] };
-  }
-
-  #measureDisk(found: readonly KeptTime[]): Omit<BackupDisk, "backupBytes"> {
-    const { source: { tree }, target: { tree: { dataDir } }, releasedBytes } = this.#options;
-    const used = [tree.dataDir, ...tree.places.list().map((name) => `${tree.bucketPath(name)}/.`)];
-    const heldBytes = sumBytes(found.flatMap((time) => time.files));
-    return {
-      freeBytes: (findSpace(dataDir)?.freeBytes ?? Infinity) + heldBytes + releasedBytes,
-      isServerDisk: used.map(findDevice).includes(findDevice(dataDir)),
-    };
+    const times = await this.#withoutArrived(found);
+    for (const time of times) if (time.files.length > 0) await this.#prepare(time);
+    const kept = times.flatMap((time) => time.files);
+    if (kept.length === 0) return undefined;
+    const added = times.at(-1)?.files.length ?? 0;
+    return { files: kept.length, bytes: sumBytes(kept), added, evicted: [] };
   }
 
   /** Returns the previous backup's files whose content the new backup lacks under their keys. */
@@ -123,7 +80,6 @@ export class KeptFiles {
     const lost: KeptFile[] = [];
     const catalog = catalogPath(previous.tree.dataDir);
     const catalogStat = files.statExpected(catalog);
-    let backupBytes = catalogStat?.size ?? 0;
     // The previous catalog may be the only record of the metadata and the buckets' settings.
     let needsCatalog = !isContinued;
     for (const bucket of previous.tree.places.list().filter((name) => this.#isProtected(name))) {
@@ -136,7 +92,6 @@ export class KeptFiles {
         if (entry.kind !== "file") continue;
         const from = `${root.path}/${entry.path}`;
         const stat = files.statExpected(from);
-        backupBytes += stat?.size ?? 0;
         if (stat === undefined || !await this.#isLost(bucket, entry.key, from, stat)) continue;
         lost.push({ from, path: `/${bucket}/${entry.path}`, stat, hash: undefined });
         // An encrypted file cannot be read without its row.
@@ -146,15 +101,12 @@ export class KeptFiles {
     if (needsCatalog && catalogStat !== undefined) {
       lost.push({ from: catalog, path: KEPT_CATALOG, stat: catalogStat, hash: undefined });
     }
-    return { stamp: this.#stamp, backupBytes, files: lost };
+    return { stamp: this.#stamp, files: lost };
   }
 
-  /** Excludes the buckets whose content zs3 itself replaces all the time. */
   #isProtected(bucket: string): boolean {
     const { previous, isContinued } = this.#options;
-    if (bucket === SYSTEM_BUCKET) return !isContinued;
-    const row = previous.read.findBucket(bucket);
-    return row === undefined || !isCache(settingsOf(row));
+    return isProtected(previous.read, bucket, isContinued);
   }
 
   async #isLost(bucket: string, key: string, path: string, old: FileStat): Promise<boolean> {
@@ -165,7 +117,9 @@ export class KeptFiles {
     const row = target.read.findObject(bucket, key);
     // Damage that the operator has accepted changes only the hash.
     const hasOtherHash = known !== undefined && (row?.etag ?? known.etag) !== known.etag;
-    if (now !== undefined && isUnchanged(old, now.stat) && !hasOtherHash) return false;
+    // The size and the time alone prove nothing, least of all with the coarse times of FAT.
+    const isVouched = isSameFile(old, now?.stat) || (known !== undefined && !!row?.etag);
+    if (now && isUnchanged(old, now.stat) && isVouched && !hasOtherHash) return false;
     if (known !== undefined) {
       const { versions } = takeSnapshot(target.read, bucket, key);
       // `zs3 rekey` changes the hash of a version's file, but not its time or its content.
@@ -180,33 +134,31 @@ export class KeptFiles {
     return start === undefined || start !== await this.#hash(path, old.size);
   }
 
-  /** Omits the files that cannot be read. */
+  /** Adds the hashes that are not recorded yet. A file that cannot be read stays without one. */
   async #withHashes(time: KeptTime): Promise<KeptTime> {
     const files: KeptFile[] = [];
     for (const file of time.files) {
       const hash = file.hash ?? await this.#hash(file.from, file.stat.size);
-      if (hash !== undefined) files.push({ ...file, hash });
+      files.push({ ...file, hash });
     }
     return { ...time, files };
   }
 
   /**
-   * Omits the files that have been renamed or have returned, and measures the new backup. A
-   * duplicate that the previous backup already had explains no disappearance.
+   * Omits the files that have been renamed or have returned. A duplicate that the previous backup
+   * already had explains no disappearance, and neither does one in a cache.
    */
-  async #withoutArrived(found: KeptTime[]): Promise<{ times: KeptTime[]; backupBytes: number }> {
+  async #withoutArrived(found: KeptTime[]): Promise<KeptTime[]> {
     const { files, previous, target, watch } = this.#options;
     const sizes = new Set(found.flatMap((time) => time.files.map(({ stat }) => stat.size)));
     const arrived = new Set<string>();
     const hashes = new Set<string | undefined>();
-    let backupBytes = files.statExpected(catalogPath(target.tree.dataDir))?.size ?? 0;
     for (const bucket of sizes.size === 0 ? [] : target.tree.places.list()) {
+      if (!isProtected(target.read, bucket, false)) continue;
       const root = target.tree.places.rootOf(bucket);
-      const isCounted = this.#isProtected(bucket);
       for await (const { kind, path } of walkBucket(root)) {
         await watch.pace(0);
         const stat = kind === "file" ? files.statExpected(`${root.path}/${path}`) : undefined;
-        if (isCounted) backupBytes += stat?.size ?? 0;
         if (stat === undefined || !sizes.has(stat.size)) continue;
         if (isUnchanged(files.stat(`${previous.tree.dataDir}/${bucket}/${path}`), stat)) continue;
         const hash = await this.#hash(`${root.path}/${path}`, stat.size);
@@ -218,7 +170,7 @@ export class KeptFiles {
     }
     const isAbsent = ({ hash, path }: KeptFile): boolean =>
       !hashes.has(hash) && !arrived.has(`${hash}${path}`);
-    return { times: found.map((it) => ({ ...it, files: it.files.filter(isAbsent) })), backupBytes };
+    return found.map((it) => ({ ...it, files: it.files.filter(isAbsent) }));
   }
 
   #hash(path: string, size: number): Promise<string | undefined> {
@@ -226,8 +178,8 @@ export class KeptFiles {
     return hashFile(files, path, size, { pace: (n) => watch.pace(n) }).catch(ignoreUnreadable);
   }
 
-  async #prepare({ stamp, files: kept, backupBytes, emptied = [] }: KeptTime): Promise<void> {
-    const { files, keeping, previous: { tree: { dataDir } }, target, watch } = this.#options;
+  async #prepare({ stamp, files: kept }: KeptTime): Promise<void> {
+    const { files, previous: { tree: { dataDir } }, target, watch } = this.#options;
     const folder = `${KEPT_FOLDER}/${stamp}`;
     const prepare = (path: string) =>
       makeParents(this.#options, target.tree.dataDir, folder + path);
@@ -235,11 +187,11 @@ export class KeptFiles {
     for (const { path, stat, hash } of kept) {
       await watch.pace(0);
       prepare(path);
-      if (hash !== undefined) hashes[path] = [hash, stat.mtimeMs];
+      hashes[path] = [hash ?? "", stat.mtimeMs];
     }
-    const keepMs = keeping.keepMs ?? readKeepMs(dataDir, stamp);
+    const keepMs = this.#options.keepMs ?? readKeepMs(dataDir, stamp);
     const isNew = stamp === this.#stamp;
-    const record: KeptRecord = { backupBytes, keepMs, isNew, emptied, hashes };
+    const record: KeptRecord = { keepMs, isNew, hashes };
     await replaceFile(files, prepare(KEPT_RECORD), JSON.stringify(record));
     await this.#copyAccess(isNew ? dataDir : `${dataDir}/${folder}`, stamp);
   }
@@ -259,6 +211,13 @@ export class KeptFiles {
       }
     }
   }
+}
+
+/** Excludes the buckets whose content zs3 itself replaces all the time. */
+export function isProtected(read: CatalogSession, bucket: string, isContinued: boolean): boolean {
+  if (bucket === SYSTEM_BUCKET) return !isContinued;
+  const row = read.findBucket(bucket);
+  return row === undefined || !isCache(settingsOf(row));
 }
 
 function isEncrypted(row: ObjectRow | undefined): boolean {

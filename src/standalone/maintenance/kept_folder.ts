@@ -13,35 +13,31 @@ import {
   type FileStat,
   FSYNC_CONCURRENCY,
   ignoreUnreadable,
-  isDiskFull,
   isMissing,
 } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { readJsonFile } from "../../base/disk/small_files.ts";
-import { DAY_MS } from "../../base/quantities.ts";
-import { KEPT_FOLDER, type KeptTotals } from "../../jobs/maintenance/backup.ts";
+import { KEEP_MS_DEFAULT, KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
 import { hashFile } from "../files/file_hash.ts";
 
 export const KEPT_RECORD = "/.record.json";
 export const KEPT_CATALOG = catalogPath("");
 
-const KEEP_MS_DEFAULT = 30 * DAY_MS;
 /** The resolution of modification times on FAT. */
 const MTIME_STEP_MS = 2000;
 const DAMAGED = "this copy of a dropped or replaced file is damaged; delete it";
 const UNHASHED = "no hash is recorded for this copy of a dropped or replaced file";
 
 export interface KeptRecord {
-  /** The size of the backup that the files came from. */
-  readonly backupBytes: number;
   /** The retention period, counted from `TIME`. Releases up to 1.0.0-rc.1 did not record it. */
   readonly keepMs?: number;
   /** Whether the files were objects of the previous backup, and not among its kept files. */
   readonly isNew: boolean;
-  /** The buckets that were emptied by hand, and whose files exceeded the allowance. */
-  readonly emptied?: readonly string[];
-  /** The hash and the modification time of each file when it was first kept, by path. */
+  /**
+   * The hash and the modification time of each file when it was first kept, by path. The hash of an
+   * unreadable file is empty.
+   */
   readonly hashes: Readonly<Record<string, readonly [hash: string, mtimeMs: number]>>;
 }
 
@@ -56,16 +52,9 @@ export interface KeptFile {
 }
 
 /** The files that one run of the backup has dropped or replaced. */
-export interface KeptTime extends Pick<KeptRecord, "backupBytes" | "emptied"> {
+export interface KeptTime {
   readonly stamp: string;
   readonly files: readonly KeptFile[];
-}
-
-/** A file that was to be kept, but that a full disk has refused to move. */
-export interface DroppedFile extends Pick<KeptRecord, "isNew"> {
-  /** The name as `TIME/BUCKET/PATH`. */
-  readonly name: string;
-  readonly size: number;
 }
 
 /** Returns the times under which a backup keeps files, oldest first. */
@@ -102,7 +91,7 @@ export function readKeptTimes(files: Files, backup: string, stamps: string[]): P
   return Array.fromAsync(stamps, (stamp) => readKeptTime(files, backup, stamp));
 }
 
-async function readKeptTime(files: Files, backup: string, stamp: string): Promise<KeptTime> {
+export async function readKeptTime(files: Files, backup: string, stamp: string): Promise<KeptTime> {
   const root = `${backup}/${KEPT_FOLDER}/${stamp}`;
   const record = readJsonFile<Partial<KeptRecord>>(root + KEPT_RECORD);
   const found: KeptFile[] = [];
@@ -112,10 +101,9 @@ async function readKeptTime(files: Files, backup: string, stamp: string): Promis
     const [hash, mtimeMs = 0] = record?.hashes?.[path] ?? [];
     // A hard link to a file that has left the bucket follows the edits of that file.
     const isEdited = Math.abs(stat.mtimeMs - mtimeMs) >= MTIME_STEP_MS;
-    found.push({ from: root + path, path, stat, hash: isEdited ? undefined : hash });
+    found.push({ from: root + path, path, stat, hash: isEdited ? undefined : hash || undefined });
   }
-  const { backupBytes = 0, emptied = [] } = record ?? {};
-  return { stamp, backupBytes, emptied, files: found };
+  return { stamp, files: found };
 }
 
 /**
@@ -126,8 +114,7 @@ export async function moveKept(
   files: Files,
   replaced: string,
   backup: string,
-): Promise<DroppedFile[]> {
-  const dropped: DroppedFile[] = [];
+): Promise<void> {
   const folders = new Set<string>();
   for (const stamp of listStamps(files, backup)) {
     const root = `${backup}/${KEPT_FOLDER}/${stamp}`;
@@ -138,24 +125,11 @@ export async function moveKept(
         if (files.stat(root + path) === undefined) files.rename(origin + path, root + path);
         folders.add(parentOf(root + path));
       } catch (error) {
-        // The user may delete kept files at any time, and they never make a backup fail.
-        if (!isMissing(error) && !isDiskFull(error)) throw error;
-        const size = files.stat(origin + path)?.size;
-        if (size !== undefined) dropped.push({ name: stamp + path, size, isNew: !!record?.isNew });
+        if (!isMissing(error)) throw error; // The user may delete kept files at any time.
       }
     }
   }
   await eachLimited([...folders], FSYNC_CONCURRENCY, (path) => files.sync(path));
-  return dropped;
-}
-
-export function withoutDropped(totals: KeptTotals, dropped: readonly DroppedFile[]): KeptTotals {
-  return {
-    files: totals.files - dropped.length,
-    bytes: dropped.reduce((left, { size }) => left - size, totals.bytes),
-    added: totals.added - dropped.filter(({ isNew }) => isNew).length,
-    evicted: [...totals.evicted, ...dropped.map(({ name }) => name)],
-  };
 }
 
 /** Compares the kept files of a backup with their recorded hashes. */
@@ -188,7 +162,7 @@ export function stampOf(timeMs: number): string {
 }
 
 /** Returns NaN for a folder that zs3 has not named, which therefore does not expire. */
-function timeOfStamp(stamp: string): number {
+export function timeOfStamp(stamp: string): number {
   return Date.parse(stamp.replace(/T(\d\d)(\d\d)/, "T$1:$2:"));
 }
 

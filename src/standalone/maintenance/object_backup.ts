@@ -1,10 +1,12 @@
 /** Copies the data of one key into a backup, and decides which row describes it. */
 
+import { haveEqualBytes } from "../../base/disk/equal_bytes.ts";
 import { type FileStat, ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
 import { markUnreadable, readSource, reportUnreadable } from "../../jobs/maintenance/backup.ts";
+import { isSameFile } from "../../jobs/maintenance/backup_files.ts";
 import { findContentHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
-import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
+import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import {
   describesFile,
   filePartSizes,
@@ -21,10 +23,8 @@ import { VersionFiles } from "../files/version_files.ts";
 import { findBackedUpTarget } from "../objects/file_facts.ts";
 import { copyAppended } from "./append_backup.ts";
 import { type BackupContext, isPending } from "./backup_context.ts";
-import { haveEqualBytes } from "./equal_bytes.ts";
 import { makeParents } from "./kept_files.ts";
-import type { PreviousBackup } from "./previous_backup.ts";
-import type { ServedFiles } from "./served_files.ts";
+import type { PreviousBackup, SizedFile } from "./previous_backup.ts";
 
 interface Snapshot extends ObjectSnapshot {
   /** The body of the journal entry, if it has one. */
@@ -40,6 +40,11 @@ interface Attempt extends Snapshot {
   readonly to: string;
   /** Returns whether the catalog still agrees with the snapshot. */
   readonly isCatalogUnchanged: () => boolean;
+  /**
+   * Whether the file may grow while it is copied. The first attempt does not allow that, because
+   * a file that an editor has just saved is better copied whole.
+   */
+  readonly mayGrow: boolean;
 }
 
 /**
@@ -66,29 +71,27 @@ const FILE_GONE = "not copied, because its file is gone";
 export class ObjectBackup {
   readonly #context: BackupContext;
   readonly #previous: PreviousBackup;
-  readonly #served: ServedFiles;
   readonly #sourceVersions: VersionFiles;
   readonly #targetVersions: VersionFiles;
   /** Whether a file has returned to its state in the earlier backup without a request. */
   hasSeenRollback = false;
 
-  constructor(context: BackupContext, previous: PreviousBackup, served: ServedFiles) {
+  constructor(context: BackupContext, previous: PreviousBackup) {
     this.#context = context;
     this.#previous = previous;
-    this.#served = served;
     this.#sourceVersions = new VersionFiles(context.source.tree);
     this.#targetVersions = new VersionFiles(context.target.tree);
   }
 
   /** Makes one attempt to copy the current version into a temp file of the backup. */
-  async copyCurrent(bucket: string, key: string): Promise<Outcome> {
-    const { source, target: { tree: { temps } }, watch } = this.#context;
+  async copyCurrent(bucket: string, key: string, mayGrow: boolean): Promise<Outcome> {
+    const { source, target: { tree: { temps } } } = this.#context;
     const snapshot = this.takeSnapshot(bucket, key);
     const temp = temps.newName();
     const isCatalogUnchanged = () => isSameSnapshot(snapshot, this.takeSnapshot(bucket, key));
     const entry = isPending(this.#context, snapshot.entry) ? snapshot.entry : undefined;
     const to = temps.path(temp);
-    const attempt = { ...snapshot, entry, bucket, key, temp, to, isCatalogUnchanged };
+    const attempt = { ...snapshot, entry, bucket, key, temp, to, isCatalogUnchanged, mayGrow };
     const { row, parts } = attempt;
     if (row && await this.#copyFromJournal(attempt, row)) {
       return { row, parts, temp, size: row.size };
@@ -103,18 +106,18 @@ export class ObjectBackup {
       found = readSource(() => source.tree.findRecorded(bucket, key, undefined));
     } catch (error) {
       // The previous backup may hold the only readable copy. The walk reports the directory.
-      if (row === undefined || !await this.#previous.linkCurrent(row, to)) throw error;
+      if (row === undefined || !await this.#reuse(row, to, undefined)) throw error;
       return { row, parts, temp, size: row.size };
     }
     if (found === undefined) return this.#explainAbsence(attempt);
     const outcome = await this.#copyFile(attempt, found, readMs);
-    if (this.#served.isShared(bucket, to, found.stat)) watch.shared?.(`${bucket}/${key}`);
+    if (outcome !== "retry") await this.#share(`${bucket}/${key}`, to, found);
     return outcome;
   }
 
   /** Copies the key's noncurrent versions. Returns false if one was deleted concurrently. */
   async copyVersions({ versions }: Snapshot): Promise<boolean> {
-    const { source } = this.#context;
+    const { source, placing } = this.#context;
     for (const row of versions) {
       const { bucket, key, id } = row;
       const parts = source.view.read.findVersionParts(bucket, key, id) ?? null;
@@ -127,15 +130,21 @@ export class ObjectBackup {
         const { name, changed } = this.#targetVersions.makePlace(bucket, key, id);
         for (const path of changed) this.#context.folders.add(path);
         try {
-          const found = this.#previous.findVersion(row) ??
-            readSource(() => this.#sourceVersions.findExpected(source.view.read, row));
+          const findLive = () => this.#sourceVersions.findExpected(source.view.read, row);
+          const live = unlessUnreadable(findLive);
+          const copy = this.#previous.findVersion(row);
+          const found = copy ?? readSource(findLive);
           if (found === undefined) {
             // A version's file is created before its row and removed after it.
             if (source.view.read.findVersionAt(bucket, key, id) === undefined) return false;
             this.#context.watch.problem(`${bucket}/${key} (version ${id})`, FILE_GONE);
             continue;
           }
-          if (!await this.#placeVersion(row, found.path, name)) return false;
+          const mayLink = copy
+            ? this.#previous.mayReuse(copy.stat, live?.stat)
+            : this.#context.mayLink;
+          if (!await placing.place(found.path, name, row.mtime, { mayLink })) return false;
+          if (live) await this.#share(`${bucket}/${key} (version ${id})`, name, live);
         } catch (error) {
           reportUnreadable(this.#context.watch, `${bucket}/${key} (version ${id})`, error);
           continue;
@@ -147,18 +156,27 @@ export class ObjectBackup {
     return true;
   }
 
-  async #placeVersion(
-    { bucket, key, id, mtime }: VersionRow,
-    from: string,
-    to: string,
-  ): Promise<boolean> {
-    const { placing, watch } = this.#context;
-    const served = this.#served;
-    const live = served.has(bucket) ? this.#sourceVersions.find(bucket, key, id) : undefined;
-    const isPlaced = await served.replaceCopy(bucket, from, live?.path, to) ||
-      await placing.place(from, to, mtime, () => true, served.mayLink(bucket, from, live?.stat));
-    if (served.isShared(bucket, to, live?.stat)) watch.shared?.(`${bucket}/${key} (version ${id})`);
-    return isPlaced;
+  /**
+   * With `--link`, reports the backup's file at `path` as a hard link to the server's file `live`.
+   * An earlier copy becomes one, unless its bytes differ, because it may be the only intact one.
+   */
+  async #share(subject: string, path: string, live: SizedFile): Promise<void> {
+    const { files, mayLink, watch, target: { tree: { temps } } } = this.#context;
+    if (!mayLink) return;
+    const own = files.stat(path);
+    if (!isSameFile(own, live.stat)) {
+      const link = temps.path(temps.newName());
+      if (own === undefined || !files.link(live.path, link)) return;
+      const isEqual = await haveEqualBytes(files, link, path, own.size, (n) => watch.pace(n))
+        .catch(ignoreUnreadable);
+      const now = files.stat(link);
+      if (!isEqual || now?.size !== own.size || now.mtimeMs !== live.stat.mtimeMs) {
+        files.remove(link);
+        return;
+      }
+      files.rename(link, path);
+    }
+    watch.shared?.(subject);
   }
 
   takeSnapshot(bucket: string, key: string): Snapshot {
@@ -176,15 +194,18 @@ export class ObjectBackup {
     { body, entry, to, isCatalogUnchanged }: Attempt,
     row: ObjectRow,
   ): Promise<boolean> {
-    const { source, placing } = this.#context;
+    const { source, files, placing, mayLink } = this.#context;
     if (body !== undefined) {
       await placing.write(body, to, row.mtime);
       return true;
     }
     if (typeof entry?.temp !== "string") return false;
     const from = source.tree.temps.path(entry.temp);
-    const mayLink = !this.#served.has(row.bucket); // The temp file is about to become its file.
-    return await placing.place(from, to, row.mtime, isCatalogUnchanged, mayLink);
+    const stat = unlessUnreadable(() => files.stat(from));
+    const options = { mayLink, size: row.size, isExpected: isCatalogUnchanged };
+    if (!await placing.place(from, to, row.mtime, options)) return false;
+    if (stat) await this.#share(`${row.bucket}/${row.key}`, to, { path: from, stat });
+    return true;
   }
 
   #explainAbsence({ bucket, row, entry, isCatalogUnchanged }: Attempt): Outcome {
@@ -208,54 +229,32 @@ export class ObjectBackup {
     if (match === "doubtful" && !attempt.isCatalogUnchanged()) return "retry";
     const isUnproved = match === "same" && outdated !== undefined &&
       findContentHash(objectInfo(outdated, null)) === undefined;
-    const isLinked = (match === "same" && isSettled && await this.#replaceCopy(attempt, found)) ||
-      (!isUnproved && this.#mayReuse(attempt, found) && await this.#previous.linkCurrent(row, to));
+    const isLinked = !isUnproved && await this.#reuse(row, to, stat);
     if (isLinked && match === "doubtful") await this.#takeDoubtful(bucket, key, found);
-    if (!isLinked && !await this.#place(attempt, found)) return "retry";
+    if (!isLinked && !await this.#place(attempt, found, false)) return "retry";
     // The backup's row records the change time at which its copy was equal to the file.
     const ctime = match === "same" && isSettled ? ctimeToRecord(stat, readMs) : null;
     return outcomeOf(attempt, found, { ...row, ctime }, parts);
   }
 
-  /** Returns false if the previous backup has only a hard link, which a copy should replace. */
-  #mayReuse({ bucket, key }: Attempt, { stat }: FoundFile): boolean {
-    if (!this.#served.has(bucket)) return true;
-    return this.#served.mayLink(
-      bucket,
-      this.#context.previous?.tree.findFile(bucket, key)?.path,
-      stat,
-    );
-  }
-
-  /** See `ServedFiles.replaceCopy`. Returns false too if the file or its key has changed. */
-  async #replaceCopy(attempt: Attempt, found: FoundFile): Promise<boolean> {
-    const { bucket, key, to } = attempt;
-    const { previous, files } = this.#context;
-    if (!this.#served.isCrowded) return false;
-    const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, key));
-    if (!await this.#served.replaceCopy(bucket, copy?.path, found.path, to)) return false;
-    if (this.#isSourceUnchanged(attempt, found)) return true;
-    files.remove(to);
-    return false;
+  /** Links the previous backup's file of the same version, and returns whether it did. */
+  async #reuse(row: ObjectRow, to: string, live: FileStat | undefined): Promise<boolean> {
+    const copy = this.#previous.findCurrent(row);
+    return copy !== undefined && this.#previous.mayReuse(copy.stat, live) &&
+      await this.#context.placing.place(copy.path, to, row.mtime, { mayLink: true });
   }
 
   /** Copies a file that another program has added or modified, as it is. */
   async #copyEdited(attempt: Attempt, found: FoundFile): Promise<Outcome> {
-    const { bucket, key, row, parts, temp, to } = attempt;
+    const { bucket, key, row, parts, temp } = attempt;
     const { stat, linkTarget } = found;
     this.#noteEdit(bucket, key, row, stat);
-    if (!await this.#replaceCopy(attempt, found) && !await this.#place(attempt, found)) {
-      return "retry";
-    }
+    if (!await this.#place(attempt, found, attempt.mayGrow)) return "retry";
     // A new modification time must not give damaged or unproven bytes a new hash.
     if (row?.size === stat.size && this.#isDoubtful(row)) {
       return outcomeOf(attempt, found, { ...row, mtime: stat.mtimeMs }, parts);
     }
     const linked = linkTarget ?? findBackedUpTarget(row, stat);
-    if (!this.#isSourceUnchanged(attempt, found)) {
-      this.#context.files.remove(to);
-      return "retry";
-    }
     if (linked === undefined) return { row: undefined, parts: undefined, temp, size: stat.size };
     // Without a row, nothing would restrict the readers of a link's content.
     const unhashed = { ...foundRow(bucket, key, stat), version: row?.version ?? null };
@@ -263,39 +262,42 @@ export class ObjectBackup {
     return outcomeOf(attempt, found, { ...unhashed, meta });
   }
 
-  /** Links or copies the file, and returns false if it or its key has changed meanwhile. */
-  async #place(attempt: Attempt, found: FoundFile): Promise<boolean> {
-    const isUnchanged = () => this.#isSourceUnchanged(attempt, found);
-    const from = await this.#findEqualCopy(attempt, found) ?? found.path;
-    const { bucket, to } = attempt;
-    const mayLink = this.#served.mayLink(bucket, from, found.stat);
-    return await this.#context.placing.place(from, to, found.stat.mtimeMs, isUnchanged, mayLink);
+  /**
+   * Copies the file up to the size with which it was found. Returns false if it or its key has
+   * changed since then. With `mayHaveGrown`, it may be longer by the time it is opened.
+   */
+  async #place(attempt: Attempt, found: FoundFile, mayHaveGrown: boolean): Promise<boolean> {
+    const { files, placing } = this.#context;
+    const { size, mtimeMs } = found.stat;
+    const isExpected = (): boolean => {
+      const now = files.stat(found.path);
+      if (now === undefined || !attempt.isCatalogUnchanged()) return false;
+      if (now.size === size) return now.mtimeMs === mtimeMs;
+      return mayHaveGrown && now.size > size && isSameFile(now, found.stat);
+    };
+    const copy = await this.#findEqualCopy(attempt, found);
+    const mayLink = copy !== undefined || this.#context.mayLink;
+    const options = { mayLink, size, isExpected, mayGrow: attempt.mayGrow };
+    return await placing.place(copy ?? found.path, attempt.to, mtimeMs, options);
   }
 
   /**
-   * Returns the previous backup's file if it has the same bytes and time, and a link to it saves a
-   * copy. `KeptSpace` makes no room for such a file, although no record may vouch for it.
+   * Returns the previous backup's own copy if it has the same bytes and time, and can be linked. No
+   * record needs to vouch for it.
    */
   async #findEqualCopy(
     { bucket, key, to }: Attempt,
     { path, stat }: FoundFile,
   ): Promise<string | undefined> {
     const { previous, files, watch } = this.#context;
-    const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, key));
-    if (copy?.stat.size !== stat.size || copy.stat.mtimeMs !== stat.mtimeMs) return undefined;
-    const canLink = (from: string): boolean => files.link(from, to) && files.remove(to);
-    const isSourceAsGood = this.#served.has(bucket)
-      ? this.#served.isShared(bucket, copy.path, stat)
-      : canLink(path);
-    if (isSourceAsGood || !canLink(copy.path)) return undefined;
+    const named = unlessUnreadable(() => previous?.tree.findFile(bucket, key));
+    const isAlike = named?.stat.size === stat.size && named.stat.mtimeMs === stat.mtimeMs;
+    const copy = isAlike ? named : await this.#previous.takeOrphan({ path, stat });
+    if (!copy || isSameFile(copy.stat, stat) || !files.link(copy.path, to)) return undefined;
+    files.remove(to);
     const isEqual = await haveEqualBytes(files, path, copy.path, stat.size, (n) => watch.pace(n))
       .catch(ignoreUnreadable);
     return isEqual ? copy.path : undefined;
-  }
-
-  #isSourceUnchanged({ isCatalogUnchanged }: Attempt, { path, stat }: FoundFile): boolean {
-    const now = this.#context.files.stat(path);
-    return isCatalogUnchanged() && now?.size === stat.size && now.mtimeMs === stat.mtimeMs;
   }
 
   /** Examines a file that its row does not describe for signs of a backup being copied back. */
@@ -316,18 +318,12 @@ export class ObjectBackup {
    * Saves a file that contradicts its hash next to the earlier copy, because either may be right.
    */
   async #takeDoubtful(bucket: string, key: string, { path, stat }: FoundFile): Promise<void> {
-    const { source, target, files, placing, watch } = this.#context;
+    const { source, target, files, placing, mayLink, watch } = this.#context;
     watch.problem(`${bucket}/${key}`, DOUBTFUL);
     const name = `.damaged/${bucket}${path.slice(source.tree.bucketPath(bucket).length)}`;
     const to = makeParents(this.#context, target.tree.dataDir, name);
     files.remove(to); // An earlier round may have saved it.
-    await placing.place(
-      path,
-      to,
-      stat.mtimeMs,
-      () => true,
-      this.#served.mayLink(bucket, path, stat),
-    );
+    await placing.place(path, to, stat.mtimeMs, { mayLink });
   }
 
   /** Compares a file with its row, by its hash if the times leave that open. */

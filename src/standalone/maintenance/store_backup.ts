@@ -3,7 +3,7 @@
  * with an empty journal, in which every object is one complete version with its own metadata.
  *
  * The backup starts from a snapshot of the catalog. For each object it reads the current row and
- * journal entry, links or copies the data, and then reads the row again. If the row is unchanged,
+ * journal entry, copies the data, and then reads the row again. If the row is unchanged,
  * the data belongs to it, because a change is always committed before its file appears. Otherwise
  * the backup retries with the newer version.
  */
@@ -12,14 +12,12 @@ import { eachLimited, nextTurn, TimeSlice } from "../../base/async/concurrency.t
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { Statements } from "../../base/disk/statements.ts";
-import { StartError } from "../../base/start_error.ts";
 import {
   BACKUP_CONCURRENCY,
   type BackupSummary,
   type KeptTotals,
   reportUnreadable,
 } from "../../jobs/maintenance/backup.ts";
-import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { objectId, SYSTEM_BUCKET } from "../../store/names.ts";
 import { withLinkMark } from "../../store/rows/object_row.ts";
 import { CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
@@ -39,7 +37,6 @@ import { listRows, setArrival } from "./bucket_rows.ts";
 import { KeptFiles } from "./kept_files.ts";
 import { ObjectBackup, type Outcome } from "./object_backup.ts";
 import { PreviousBackup } from "./previous_backup.ts";
-import { ServedFiles } from "./served_files.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 import { backUpUploads } from "./upload_backup.ts";
 
@@ -50,7 +47,6 @@ export class StoreBackup {
   readonly #write: CatalogSession;
   readonly #writer: TreeWriter;
   readonly #previous: PreviousBackup;
-  readonly #served: ServedFiles;
   readonly #copier: ObjectBackup;
   /** The objects that were unreadable or kept changing. */
   readonly #leftOut = new Set<string>();
@@ -61,14 +57,12 @@ export class StoreBackup {
   #bytesTotal = 0;
 
   constructor(options: StoreBackupOptions) {
-    const { source, target } = options;
+    const { target } = options;
     this.#write = new CatalogSession(new Statements(target.database));
-    const damaged = new DamagedObjects(source.tree.dataDir);
-    this.#context = { ...options, write: this.#write, damaged, folders: new Set() };
+    this.#context = { ...options, write: this.#write, folders: new Set() };
     this.#writer = new TreeWriter(target.tree);
     this.#previous = new PreviousBackup(this.#context);
-    this.#served = new ServedFiles(this.#context, this.#previous);
-    this.#copier = new ObjectBackup(this.#context, this.#previous, this.#served);
+    this.#copier = new ObjectBackup(this.#context, this.#previous);
   }
 
   async run(): Promise<BackupSummary> {
@@ -84,8 +78,6 @@ export class StoreBackup {
     const buckets = this.#takeBuckets();
     const losses = new BackupLosses(this.#context, buckets, isContinued);
     await losses.requireMostFiles();
-    await this.#context.keeping.makeRoom();
-    await this.#served.decide(buckets);
     const sums = buckets.flatMap((name) => [...this.#write.sumObjects(name, RESCAN_BATCH)]);
     this.#bytesTotal = sums.reduce((total, { bytes }) => total + bytes, 0);
     for (const bucket of buckets) {
@@ -97,12 +89,12 @@ export class StoreBackup {
       for (const row of listRows(this.#write, bucket)) setArrival(this.#write, row, Date.now());
     }
     await losses.requireMostFiles(); // The accident may have happened during the backup.
-    await losses.save();
+    await losses.save(this.#context.target.tree);
     await this.#context.target.tree.temps.discard(this.#trash);
     await backUpUploads(this.#context);
     database.exec("COMMIT");
     const { linked, copied } = placing;
-    const kept = await this.#keepMissing(losses, isContinued && !this.#copier.hasSeenRollback);
+    const kept = await this.#keepMissing(isContinued && !this.#copier.hasSeenRollback);
     const { tree } = this.#context.target;
     for (const name of buckets) {
       const from = source.tree.bucketPath(name);
@@ -116,22 +108,15 @@ export class StoreBackup {
     return { kind: "files", ...totals, linked, copied, ...symlinks, ...(kept && { kept }) };
   }
 
-  async #keepMissing(losses: BackupLosses, isContinued: boolean): Promise<KeptTotals | undefined> {
-    const { target, previous, keeping } = this.#context;
+  async #keepMissing(isContinued: boolean): Promise<KeptTotals | undefined> {
+    const { target, previous } = this.#context;
     if (previous === undefined) return undefined;
-    const keptFiles = new KeptFiles({
+    return await new KeptFiles({
       ...this.#context,
       target: { read: this.#write, tree: target.tree },
       previous: { read: previous.view.read, tree: previous.tree },
       isContinued,
-      losses,
-      releasedBytes: this.#served.releasedBytes,
-    });
-    const totals = await keptFiles.run();
-    if (keeping.isOutOfRoom || keptFiles.refused.size > 0) {
-      await losses.requireKept((path) => keeping.isOutOfRoom || keptFiles.refused.has(path));
-    }
-    return totals;
+    }).run();
   }
 
   /**
@@ -139,22 +124,12 @@ export class StoreBackup {
    * reported and omitted. Throws StartError if that would lose the previous backup of its objects.
    */
   #takeBuckets(): string[] {
-    const { source, previous, watch } = this.#context;
+    const { source, watch } = this.#context;
     const buckets: string[] = [];
     for (const name of source.tree.places.list(this.#write.listBucketNames())) {
-      const isBeingMade = () => source.view.read.findJournal(name, "")?.action === "makeBucket";
-      if (source.tree.findBucket(name) || isBeingMade()) {
+      if (this.#previous.requireDirectory(name)) {
         this.#recordTreeChange(this.#writer.makeBucket(name));
         buckets.push(name);
-        continue;
-      }
-      watch.lacks?.(name);
-      if (previous !== undefined && this.#previous.hasFiles(name)) {
-        throw new StartError(
-          `the directory of the bucket ${name} is missing, and the earlier backup may hold the only copy of its objects, in ${
-            previous.tree.bucketPath(name)
-          }: bring the directory back as zs3 status says, delete the bucket, or set --to to another directory`,
-        );
       } else {
         watch.problem(name, "its directory is missing, so the bucket isn't in the backup");
         this.#write.deleteBucket(name);
@@ -264,8 +239,9 @@ export class StoreBackup {
     );
     if (found === undefined || isNoncurrent) return;
     const temp = temps.newName();
-    if (!await placing.place(found.path, temps.path(temp), found.stat.mtimeMs, () => true)) return;
-    this.#store(bucket, key, { row, parts, temp, size: found.stat.size });
+    const { path, stat } = found;
+    if (!await placing.place(path, temps.path(temp), stat.mtimeMs, { mayLink: true })) return;
+    this.#store(bucket, key, { row, parts, temp, size: stat.size });
   }
 
   async #retainFolder(
@@ -307,7 +283,7 @@ export class StoreBackup {
     for (let round = 0; round < BACKUP_ROUNDS_MAX; round++) {
       if (round > 0) await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
       const snapshot = this.#copier.takeSnapshot(bucket, key);
-      const outcome = await this.#copier.copyCurrent(bucket, key);
+      const outcome = await this.#copier.copyCurrent(bucket, key, round > 0);
       if (outcome === "retry" || !await this.#copier.copyVersions(snapshot)) continue;
       if (
         snapshot.versions.length > 0 &&

@@ -87,7 +87,7 @@ function isPossible({ accident, place, protection }: Conditions): boolean {
   const { places = PLACES, isPartial, disk, reaction } = ACCIDENTS[accident] ?? {};
   if (!places.includes(place)) return false;
   if (!protection.includes("cramped")) return true;
-  // Such a backup shares the fate of the disk, and keeps only part of an ordinary deletion.
+  // Such a backup shares the fate of the disk, and its links follow an edit in place.
   const hasRoomBeside = place === "a served folder" || place === "the data directory";
   return hasRoomBeside && !isPartial && disk === undefined && reaction === undefined;
 }

@@ -15,7 +15,7 @@ export const PLACES = ["a served folder", "a served disk", "a bucket's disk", "t
 export interface Setup {
   readonly place: string;
   readonly hasMirror: boolean;
-  /** Whether the backup is on the folder's disk, which the photos fill to 60%. */
+  /** Whether the backup is on the folder's disk, which the photos fill to 60%, and has links. */
   readonly isCramped: boolean;
   readonly hasCreationTimes: boolean;
 }
@@ -130,7 +130,8 @@ export class Home implements AsyncDisposable {
   }
 
   backUp(...flags: string[]): Promise<Result> {
-    return this.#run(["backup", `--data-dir=${this.dataDir}`, `--to=${this.backup}`, ...flags]);
+    const words = ["backup", `--data-dir=${this.dataDir}`, `--to=${this.backup}`, ...flags];
+    return this.#run(this.setup.isCramped ? [...words, "--link"] : words);
   }
 
   /** Returns "ok", or the name of the error. */

@@ -34,6 +34,7 @@ for (const row of INSTALLATIONS) {
   Deno.test(name, { ignore }, async (t) => {
     const current = await runNights(row, nights);
     assertEquals(findUnexplained(row, current), []);
+    assertEquals(findShortLivedAdvice(row, current), []);
     for (const { version, main, isForFailures } of controls) {
       if (isForFailures && row.failures?.[version] === undefined) continue;
       await t.step({
@@ -51,6 +52,13 @@ function findUnexplained(row: Installation, incidents: readonly Incident[]): Inc
     const alike = incidents.filter((it) => it.night === night && remark?.pattern.test(it.text));
     return remark === undefined || alike.length > (remark.timesMax ?? 1);
   });
+}
+
+/** Only a clean-up is a change that the backup could not foresee when it gave its advice. */
+function findShortLivedAdvice(row: Installation, incidents: readonly Incident[]): Incident[] {
+  const advice = incidents.filter(({ text }) => text.startsWith("backup advised"));
+  if (row.data === "cleaned up") return advice.slice(3);
+  return advice.filter(({ night }, index) => advice[index + 1]?.night <= night + 10);
 }
 
 function compare(row: Installation, current: Incident[], version: string, released: Incident[]) {

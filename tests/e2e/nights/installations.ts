@@ -83,6 +83,18 @@ export const INSTALLATIONS: readonly Installation[] = [
 
 export const REMARKS: readonly Remark[] = [
   {
+    pattern: /^backup advised: /,
+    reason: "The disk cannot hold 30 days of these changes, so the owner must choose.",
+    appliesTo: ({ data }) => data !== "growing",
+    absentIn: ["0.8.0", "0.9.0", "1.0.0-rc.1", "1.0.0-rc.3", "1.0.0-rc.4"],
+  },
+  {
+    pattern: /^backup printed: .*the disk of the backup is \d+% full/,
+    reason: "Kept files do not give way, so the backup will soon stop.",
+    appliesTo: ({ disk }) => disk !== "the server's disk",
+    absentIn: ["0.8.0", "0.9.0", "1.0.0-rc.1", "1.0.0-rc.3", "1.0.0-rc.4"],
+  },
+  {
     pattern: /^backup printed: \S+\.missing has \d/,
     reason: "The owner must know that deleted files still exist and take space.",
     appliesTo: ({ data }) => data !== "growing",

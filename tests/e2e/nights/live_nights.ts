@@ -50,6 +50,7 @@ const { paths, workload, dataBytes, nights, copyFlags }: Plan = JSON.parse(Deno.
 /** The acknowledged content of the bucket `jobs`. */
 const stored = new Map<string, Uint8Array>();
 const originals = new Map<string, Uint8Array>();
+let backupJob = ["backup", `--data-dir=${paths.data}`, `--to=${paths.backup}`];
 let night = 0;
 let uploads = 0;
 
@@ -118,6 +119,11 @@ async function readStatus() {
 
 /** Runs a command that must succeed, and returns its lines. */
 async function run(...words: string[]): Promise<string[]> {
+  const { code, lines } = await tryToRun(words);
+  return code === 0 ? lines : fail(`${words[0]} failed: ${lines.join("\n")}`);
+}
+
+async function tryToRun(words: string[]) {
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
   const config = parseConfig(words, ENVIRONMENT);
@@ -125,8 +131,7 @@ async function run(...words: string[]): Promise<string[]> {
   const running = words[0] === "backup"
     ? backup(config, log, print)
     : runReplicationCommand({ config, log, print });
-  if (await running.catch((error) => print(String(error))) === 0) return lines;
-  fail(`${words[0]} failed: ${lines.join("\n")}`);
+  return { code: await running.catch((error) => print(String(error))), lines };
 }
 
 async function changeData(): Promise<void> {
@@ -141,8 +146,17 @@ async function changeData(): Promise<void> {
   }
 }
 
+/** If the backup does not fit, the owner changes the job to the first command that it prints. */
 async function backUp(): Promise<void> {
-  const lines = await run("backup", `--data-dir=${paths.data}`, `--to=${paths.backup}`);
+  let { code, lines } = await tryToRun(backupJob);
+  if (code !== 0) {
+    const [, command] = /^ {2}zs3 (backup .*)/m.exec(lines.join("\n")) ??
+      fail(`backup failed: ${lines.join("\n")}`);
+    backupJob = command.split(" ");
+    report(`backup advised: ${backupJob.slice(3).join(" ")}`);
+    lines = await run(...backupJob);
+  }
+  if (backupJob.includes("--link")) lines = lines.filter((line) => !/not verified/.test(line));
   for (const line of lines) if (!/: no problems \(/.test(line)) report(`backup printed: ${line}`);
   if (!hasAllData(paths.backup)) fail("the backup differs from the server");
   if (night === 1 || night > (RECOVERABLE_UNTIL[workload] ?? 0)) return;

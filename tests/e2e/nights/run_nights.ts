@@ -28,7 +28,8 @@ export async function runNights(row: Installation, nights: number, main = MAIN) 
   if (main !== MAIN) copyScript(dirname(main));
   const isServerDisk = row.disk === "the server's disk";
   // A server's disk counts as full with less than about 7 MiB left, whatever its size.
-  const diskMiB = isServerDisk ? 64 : 16;
+  // Where the data grows past the tenth that a backup spares, that must be well below the tenth.
+  const diskMiB = !isServerDisk ? 16 : row.data === "cleaned up" ? 128 : 64;
   await using disk = await SmallDisk.mount(row.disk === "exFAT" ? "exfat" : "tmpfs", diskMiB);
   await using large = await SmallDisk.mount("tmpfs", 1024);
   const plan: Plan = {

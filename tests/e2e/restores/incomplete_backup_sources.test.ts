@@ -263,23 +263,6 @@ Deno.test(
   },
 );
 
-Deno.test("a backup names the files that its size limit deletes", LINUX_ONLY, async () => {
-  await using temp = await TempDir.make();
-  const root = temp.path;
-  await prepare(root, "folder");
-  sh(`rm ${root}/folder/a`);
-  await backUp(root);
-  // The dump is sparse and has a recorded hash, so the backup does not read it.
-  const [stamp] = listStamps(diskFiles, `${root}/backup`);
-  const time = `${root}/backup/.missing/${stamp}`;
-  sh(`cd ${time}/photos; truncate -s 2G dump; touch -d @0 dump`);
-  const record = JSON.parse(Deno.readTextFileSync(`${time}/.record.json`));
-  record.hashes["/photos/dump"] = ["hash", 0];
-  Deno.writeTextFileSync(`${time}/.record.json`, JSON.stringify(record));
-  assertMatch(await backUp(root), /deleted 1 file early:\s+\S+\/photos\/dump\n/);
-  assertEquals(listKept(root), ["a"]);
-});
-
 Deno.test("accepted damage does not cost the intact copy", LINUX_ONLY, async () => {
   await using temp = await TempDir.make();
   const root = temp.path;

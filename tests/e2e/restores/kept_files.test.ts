@@ -1,4 +1,4 @@
-/** Tests that the files in a backup's `.missing` never cost a backup. */
+/** Tests the files in a backup's `.missing`. backup_room.test.ts has the disks that fill up. */
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { execFileSync } from "node:child_process";
@@ -24,11 +24,11 @@ const NEEDS = {
 const KEYS = { ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey };
 
 /** Starts a server, whose backup goes to a small disk if its kind is given. */
-async function open(kind?: DiskKind, flags: string[] = [], isServerDisk = false) {
+async function open(kind?: DiskKind, flags: string[] = []) {
   await using stack = new AsyncDisposableStack();
   const { path: root } = stack.use(await TempDir.make());
-  const disk = kind ? stack.use(await SmallDisk.mount(kind, isServerDisk ? 64 : 16)).path : root;
-  const dataDir = `${isServerDisk ? disk : root}/data`;
+  const disk = kind ? stack.use(await SmallDisk.mount(kind, 16)).path : root;
+  const dataDir = `${root}/data`;
   const to = `${disk}/backup`;
   const { must, url } = stack.use(await startSource({ dataDir, buckets: ["photos"], flags }));
   const held = stack.move();
@@ -62,27 +62,6 @@ async function keepOne({ put, remove, backUp, kept }, sizeMiB?: number): Promise
   assertEquals(kept(), ["a"]);
 }
 
-for (const kind of ["tmpfs", "exfat"] as const) {
-  Deno.test(`the oldest kept files give way to a backup on ${kind}`, NEEDS[kind], async () => {
-    await using world = await open(kind);
-    const { put, remove, backUp, kept } = world;
-    for (let night = 1; night <= 4; night++) {
-      await remove(`dump${night - 1}`);
-      await put(`dump${night}`, 1.5);
-      await backUp();
-    }
-    assertEquals(kept(), ["dump1", "dump2", "dump3"]);
-    await remove("dump4");
-    await put("large", 17);
-    await assertRejects(backUp, Error, "is full");
-    assertEquals(kept(), ["dump1", "dump2", "dump3"], "nothing is deleted in vain");
-    // The structures of exFAT take part of its disk.
-    await put("large", kind === "exfat" ? 10 : 13);
-    assertMatch(await backUp(), /deleted 3 files early: \S+\/photos\/dump1 and 2 more\n/);
-    assertEquals(kept(), ["dump4"]);
-  });
-}
-
 Deno.test("an unfinished copy loses nothing on a nearly full disk", NEEDS.tmpfs, async () => {
   await using world = await open("tmpfs");
   const { put, remove, backUp, kept, must, to, dataDir } = world;
@@ -98,7 +77,7 @@ Deno.test("an unfinished copy loses nothing on a nearly full disk", NEEDS.tmpfs,
     await backUp();
     // A request gives the file a record that the earlier backup lacks.
     if (key === "b") await must("HEAD", `/photos/${key}`);
-    assertNotMatch(await backUp(), /early/);
+    await backUp();
     assertEquals(kept(), keys.slice(index + 1));
     assertEquals(globSync("*", { cwd: `${to}/photos` }).sort(), keys.slice(0, index + 1));
   }
@@ -126,48 +105,14 @@ Deno.test(
   },
 );
 
-Deno.test("a large deletion on the server's disk makes room for uploads", NEEDS.tmpfs, async () => {
-  await using world = await open("tmpfs", [], true);
-  const keys = [..."abcdefghij"];
-  for (const key of keys) await world.put(key, 4.7);
-  await world.backUp();
-  await world.remove(...keys);
-  const { evicted } = JSON.parse(await world.backUp("--json")).summary.kept;
-  assertEquals(world.kept().length, 6);
-  assertEquals([...world.kept(), ...evicted.map((path) => basename(path))].sort(), keys);
-  // This would not fit in addition to all of the deleted files.
-  await world.put("new", 20);
-});
-
-Deno.test("a backup that fills the disk starts again, and is whole", NEEDS.tmpfs, async () => {
-  await using world = await open("tmpfs");
-  await keepOne(world, 10);
-  // The estimate of the needed space omits noncurrent versions.
-  const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-  await world.must("PUT", "/photos?versioning", versioning);
-  for (let n = 0; n < 100; n++) await world.put(`k${n % 25}`);
-  assertMatch(
-    await world.backUp(),
-    /1 file early.*\n.* has 25 objects.*no problems \(100 verified/,
-  );
-  assertEquals(world.kept(), []);
-});
-
-Deno.test("kept files give way on a disk that others have filled", NEEDS.exfat, async () => {
-  await using world = await open("exfat");
-  await keepOne(world, 2);
-  const { freeBytes } = diskFiles.space(world.disk);
-  Deno.writeFileSync(`${world.disk}/film`, new Uint8Array(freeBytes));
-  assertMatch(await world.backUp(), /deleted 1 file early/);
-});
-
-Deno.test("a backup without room for the records keeps nothing", async () => {
+Deno.test("a backup without room for its records leaves the earlier one", async () => {
   await using world = await open();
   await world.put("a");
   await world.backUp();
   await world.remove("a");
   using _fault = failRename(/\.record\.json$/, "ENOSPC");
-  assertMatch(await world.backUp(), /keeps no deleted or replaced files\n.*has 0 objects/);
+  await assertRejects(world.backUp, Error, "is full");
+  assert(existsSync(`${world.to}/photos/a`));
 });
 
 Deno.test("the next backup finishes an interrupted move of kept files", async () => {
@@ -226,7 +171,7 @@ Deno.test("a backup leaves the user's own backups and folders beside it", async 
   }
 });
 
-Deno.test("a backup ends, and names the dropped file, if a full disk refuses renames", async () => {
+Deno.test("a kept file is not lost if a full disk refuses renames", async () => {
   await using world = await open();
   for (const key of "ab") await world.put(key);
   await world.backUp();
@@ -241,8 +186,10 @@ Deno.test("a backup ends, and names the dropped file, if a full disk refuses ren
       throw full;
     };
   }
-  assertMatch(await world.backUp(), /has 1 file of .*\(1 new\).*1 file early: \S+\/photos\/a\n/);
-  assertEquals([world.kept(), existsSync(`${world.to}.zs3-replaced`)], [["b"], false]);
+  await assertRejects(world.backUp, Error, "free some space, and the next backup moves them");
+  stubs.dispose();
+  await world.backUp();
+  assertEquals([world.kept(), existsSync(`${world.to}.zs3-replaced`)], [["a", "b"], false]);
 });
 
 Deno.test("kept files are synced in their new place before the old backup goes", async () => {

@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { openDiskContent } from "../../../src/cluster/peers/records/disk_content.ts";
-import { BackupFiles } from "../../../src/jobs/maintenance/backup.ts";
+import { BackupFiles } from "../../../src/jobs/maintenance/backup_files.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import {
   at,
@@ -47,6 +47,7 @@ Deno.test("a single server's backup is durable", async () => {
   await put(store, "deleted/a", "deleted");
   await store.updateBucket(BUCKET, { versioning: "Enabled" });
   for (const text of ["first", "second"]) await put(store, "x/y/a", text);
+  await put(store, "with sums", new Uint8Array(2 ** 20));
   await put(store, "secret", "text", { encryption: { kind: "AES256" } });
   await putPart(store, await createUpload(store, "b"), 1, "part");
   await store.index.tree.flush();
@@ -59,6 +60,15 @@ Deno.test("a single server's backup is durable", async () => {
     Deno.readTextFileSync(`${disk.path}/backup/.missing/${name}/${BUCKET}/deleted/a`),
     "deleted",
   );
+});
+
+Deno.test("a reflink in a backup is durable", async () => {
+  await using disk = await DurableView.make();
+  const placing = new BackupFiles(diskFiles, {}, () => true);
+  await placing.write(BYTES, `${disk.path}/a`, 1000);
+  await placing.place(`${disk.path}/a`, `${disk.path}/b`, 1000, { mayLink: false });
+  await diskFiles.sync(disk.path);
+  disk.assertDurable();
 });
 
 Deno.test("a node's backup is durable", async () => {

@@ -113,7 +113,7 @@ export class ContentBackup {
         const stat = files.stat(to) === undefined ? files.stat(from) : undefined;
         if (stat === undefined) return;
         files.makeDirectory(parentOf(to));
-        if (!await placing.place(from, to, stat.mtimeMs, () => true)) return;
+        if (!await placing.place(from, to, stat.mtimeMs, { mayLink: true })) return;
         totals.blocks++;
         totals.bytes += stat.size;
       });
@@ -153,8 +153,8 @@ export class ContentBackup {
     // If the sizes differ, one of the two files is damaged.
     const isOld = old !== undefined && oldSize !== undefined &&
       (oldSize === stat.size || !(await source.disk.verify(hash).catch(() => undefined))?.isSound);
-    const isTaken = isOld && await placing.place(old, to, stat.mtimeMs, () => true) ||
-      await placing.place(from, to, stat.mtimeMs, () => true);
+    const isTaken = isOld && await placing.place(old, to, stat.mtimeMs, { mayLink: true }) ||
+      await placing.place(from, to, stat.mtimeMs, { mayLink: true });
     if (!isTaken) return;
     source.blocks++;
     source.bytes += isOld ? oldSize : stat.size;

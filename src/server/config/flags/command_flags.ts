@@ -44,6 +44,10 @@ export const COMMAND_FLAGS = {
       "How long a copy of the whole server or a mirror keeps replaced and deleted content: a duration such as 90d or 1y, forever, or off. A new target without --deletions keeps it for 30d.",
     placeholder: "VALUE",
   },
+  "link": {
+    help:
+      "Use hard links to the server's files instead of copies, if they are on the backup's disk. They need no space, but a program that edits a file in place changes the backup too.",
+  },
   "accept-removals": {
     help:
       "Buckets whose files you remove on purpose, as in a build folder. The backup then follows even if most of them have disappeared.",

@@ -1,7 +1,7 @@
 /** Compares the content of two files. */
 
 import { Buffer } from "node:buffer";
-import { type Files, openToRead, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
+import { type Files, type OpenFile, openToRead, READ_BUFFER_BYTES } from "./files.ts";
 
 /**
  * Returns true only if it has read the same first `size` bytes from both files. `pace` is called
@@ -16,7 +16,16 @@ export async function haveEqualBytes(
 ): Promise<boolean> {
   using file = await openToRead(files, path);
   using other = await openToRead(files, otherPath);
-  if (file === undefined || other === undefined) return false;
+  return file !== undefined && other !== undefined && await readEqualBytes(file, other, size, pace);
+}
+
+/** Works like `haveEqualBytes` for the next `size` bytes of two open files. */
+export async function readEqualBytes(
+  file: OpenFile,
+  other: OpenFile,
+  size: number,
+  pace: (bytes: number) => Promise<void>,
+): Promise<boolean> {
   const buffer = new Uint8Array(Math.min(size, READ_BUFFER_BYTES));
   const otherBuffer = new Uint8Array(buffer.length);
   for (let left = size; left > 0;) {
