@@ -297,11 +297,18 @@ export const DELETIONS: readonly Break[] = [
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
   },
   {
-    row: "A backup's copy of a served file",
+    row: "A file in a backup",
+    name: "a backup expires files that are not due",
+    file: "cli/commands/backup_command.ts",
+    change: ["of need.listDue(request.keepMs)", "of need.kept"],
+    caughtBy: ["e2e/restores/kept_files.test.ts", "--keep sets how long"],
+  },
+  {
+    row: "A backup's copy of a linked file",
     name: "a link to a damaged file replaces its intact copy",
-    file: "standalone/maintenance/served_files.ts",
+    file: "standalone/maintenance/object_backup.ts",
     change: ["!isEqual || ", ""],
-    caughtBy: ["e2e/restores/same_disk_backup.test.ts", "the only intact copy"],
+    caughtBy: ["e2e/restores/same_disk_backup.test.ts", "the only intact one"],
   },
   {
     row: "A database's write-ahead log",

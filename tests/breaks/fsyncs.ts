@@ -263,7 +263,7 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "a file that a backup writes is not synced",
-    file: "jobs/maintenance/backup.ts",
+    file: "jobs/maintenance/backup_files.ts",
     change: ["await target.sync();\n    this", "this"],
     caughtBy: [
       "faults/durability/backup.test.ts",
@@ -272,9 +272,15 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "a file that a backup copies is not synced",
-    file: "jobs/maintenance/backup.ts",
-    change: ["await target.sync();\n    }", "}"],
+    file: "jobs/maintenance/backup_files.ts",
+    change: ["await target.sync();\n      return", "return"],
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
+  },
+  {
+    name: "a reflink in a backup is not synced",
+    file: "jobs/maintenance/backup_files.ts",
+    change: ["await this.#files.sync(to)", "{}"],
+    caughtBy: ["faults/durability/backup.test.ts", "a reflink in a backup is durable"],
   },
   {
     name: "the removal of a mirror's complete time is not synced",
@@ -415,6 +421,12 @@ export const FSYNCS: readonly Break[] = [
     name: "the master key of a backup is not synced",
     file: "server/deployments/standalone_maintenance.ts",
     change: ["await diskFiles.sync(keyFilePath(to));", ""],
+    caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
+  },
+  {
+    name: "the sums of a backup are not synced",
+    file: "server/deployments/standalone_maintenance.ts",
+    change: ["await diskFiles.sync(sumsPath(dataDir));", ""],
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
   },
   {

@@ -64,9 +64,21 @@ export const GUARDS: readonly Break[] = [
     caughtBy: ["e2e/restores/kept_files.test.ts", "the user's own backups"],
   },
   {
-    name: "kept files take all the room that a clean-up has made",
-    file: "standalone/maintenance/kept_limits.ts",
-    change: ["freeBytes / 2", "Infinity"],
-    caughtBy: ["standalone/kept_limits.test.ts", "a clean-up of the server's disk"],
+    name: "a backup takes the room that the server needs",
+    file: "jobs/maintenance/backup_room.ts",
+    change: ["SPARED_SHARE = 0.1", "SPARED_SHARE = 0"],
+    caughtBy: ["e2e/restores/backup_room.test.ts", "continues with a shorter --keep"],
+  },
+  {
+    name: "a backup takes a file that is longer for one that has only grown",
+    file: "jobs/maintenance/backup_files.ts",
+    change: ["!await this.#stillHas(source, to, size)", "false"],
+    caughtBy: ["e2e/restores/same_disk_backup.test.ts", "is not saved torn"],
+  },
+  {
+    name: "the hard links of an earlier backup stay links",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["this.#context.mayLink || !isSameFile(copy, live)", "true"],
+    caughtBy: ["e2e/restores/same_disk_backup.test.ts", "become copies"],
   },
 ];

@@ -96,7 +96,7 @@ export const ORDERS: readonly Break[] = [
   {
     name: "an earlier backup is deleted before its kept files have moved",
     file: "cli/commands/backup_directory.ts",
-    change: ["await moveKept(diskFiles, oldOf(path), path);", "[];"],
+    change: ["await moveKept(diskFiles, oldOf(path), path);", ""],
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
   },
   {

@@ -15,7 +15,7 @@ export const VERDICTS: readonly Break[] = [
   {
     name: "a backup that left objects out succeeds",
     file: "cli/commands/backup_command.ts",
-    change: ["return account.exitCode", "return 0"],
+    change: ["return report.account.exitCode", "return 0"],
     caughtBy: [
       "e2e/restores/backup.test.ts",
       "a node's backup keeps the blocks that the node has lost",
@@ -387,7 +387,7 @@ export const VERDICTS: readonly Break[] = [
   {
     name: "a backup reuses the copy of an object with another ETag",
     file: "standalone/maintenance/previous_backup.ts",
-    change: ["known?.etag !== row.etag) return false", "known === undefined) return false"],
+    change: ["known?.etag !== row.etag) return undefined", "known === undefined) return undefined"],
     caughtBy: ["e2e/restores/reused_copies.test.ts", "replaced by one of the same size and time"],
   },
   {
@@ -405,7 +405,7 @@ export const VERDICTS: readonly Break[] = [
   {
     name: "a backup reuses a copy that it has found damaged",
     file: "standalone/maintenance/previous_backup.ts",
-    change: ["if (this.#isWorseInPrevious(objectInfo(row, null))) return false;", ""],
+    change: ["if (this.#isWorseInPrevious(objectInfo(row, null))) return undefined;", ""],
     caughtBy: [
       "jobs/maintenance/accounts.test.ts",
       "a backup keeps the good copy of a damaged object",
