@@ -1,7 +1,7 @@
 /** Compares the writes and hits of a build cache with those of nginx's WebDAV module. */
 
+import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
-import { isSameBytes } from "../src/base/hashes/constant_time.ts";
 import { KiB } from "../src/base/limits.ts";
 import {
   type CacheServer,
@@ -97,6 +97,8 @@ async function verify({ subject, token }: CacheServer, entries: readonly Entry[]
   const headers = { authorization: `Bearer ${token}` };
   for (const { key, body } of entries.slice(0, 128)) {
     const response = await fetch(`http://127.0.0.1:${subject.port}/${BUCKET}/${key}`, { headers });
-    if (!isSameBytes(body, await response.bytes())) throw new Error(`the entry ${key} differs`);
+    if (Buffer.compare(body, await response.bytes()) !== 0) {
+      throw new Error(`the entry ${key} differs`);
+    }
   }
 }

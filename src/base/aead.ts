@@ -22,7 +22,7 @@ export function cipherProvider(): Provider {
 
 /**
  * Returns the ciphertext, followed by its tag. They are written to `sealed`, which must be exactly
- * that long.
+ * that long, and may begin at the same address as `plain`.
  */
 export function sealAead(
   cipher: Cipher,

@@ -91,6 +91,14 @@ for (const [name, provider] of Object.entries({ Deno: deno, ...hasOpenSsl && { o
       }
     });
 
+    Deno.test(`${name}: ${cipher} seals in place`, () => {
+      const plain = patternBytes(300_001);
+      const sealed = new Uint8Array(plain.length + 16);
+      sealed.set(plain);
+      provider.seal(cipher, inputsOf(0), sealed.subarray(0, plain.length), sealed);
+      assertEquals(deno.open(cipher, inputsOf(0), sealed).toHex(), plain.toHex());
+    });
+
     Deno.test(`${name}: ${cipher} refuses to seal with a wrong length`, () => {
       const plain = patternBytes(5);
       for (const wrong of [{ key: patternBytes(16) }, { nonce: patternBytes(8) }]) {

@@ -14,7 +14,10 @@ export interface Provider {
   readonly name: string;
   /** The reason why this is not the fast provider. */
   readonly obstacle?: string;
-  /** Fills `sealed` with the ciphertext and its tag. Throws RangeError for any wrong length. */
+  /**
+   * Fills `sealed`, which may begin at the same address as `plain`, with the ciphertext and its tag.
+   * Throws RangeError for any wrong length.
+   */
   seal(cipher: Cipher, inputs: AeadInputs, plain: Uint8Array, sealed: Uint8Array): void;
   /** Returns the plaintext in a buffer of its own, or undefined unless it is authentic. */
   open(cipher: Cipher, inputs: AeadInputs, sealed: Uint8Array): Bytes | undefined;

@@ -1,5 +1,3 @@
-import { timingSafeEqual } from "@std/crypto/timing-safe-equal";
-
 /**
  * Compares two ASCII strings in constant time. Comparing code units directly avoids the 4 µs that
  * encoding them for `timingSafeEqual` would cost.
@@ -10,8 +8,4 @@ export function isSameString(computed: string, given: string): boolean {
     difference |= computed.charCodeAt(at) ^ given.charCodeAt(at);
   }
   return difference === 0;
-}
-
-export function isSameBytes(computed: Uint8Array, given: Uint8Array): boolean {
-  return given.length === computed.length && timingSafeEqual(computed, given);
 }
