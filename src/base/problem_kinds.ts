@@ -545,11 +545,11 @@ export const PROBLEM_TOPICS = {
       remedy: "Start it again, or remove it with the printed command.",
     },
     "node-rejects": {
-      title: "Another node rejects this one",
+      title: "This node and another reject each other",
       safety: "No data is lost by this, but this node cannot use the replicas on that one",
       page: "clusters",
-      meaning: "Another node rejects this one.",
-      remedy: "Compare the versions and settings of both nodes.",
+      meaning: "Another node rejects this one, or this one rejects its certificate.",
+      remedy: "Compare the versions, settings and certificates of both nodes.",
     },
     "node-clock": {
       title: "A node's clock is wrong",
