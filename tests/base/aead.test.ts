@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { cipherProvider } from "../../src/base/aead.ts";
 import { denoProvider } from "../../src/base/cipher/deno_provider.ts";
 import { loadOpenSsl } from "../../src/base/cipher/openssl_provider.ts";
+import { printLine } from "../../src/cli/print.ts";
 import { patternBytes } from "../support/bytes.ts";
 
 const CIPHERS = ["aes-256-gcm", "chacha20-poly1305"];
@@ -18,7 +19,7 @@ const inputsOf = (associatedBytes: number) => ({
 const deno = denoProvider("a test");
 const openSsl = loadOpenSsl();
 const hasOpenSsl = typeof openSsl !== "string";
-if (!hasOpenSsl) console.log(`SKIPPED: the ciphers of OpenSSL, because ${openSsl}`);
+if (!hasOpenSsl) printLine(`SKIPPED: the ciphers of OpenSSL, because ${openSsl}`);
 
 function seal(provider, cipher: string, inputs, plain: Uint8Array): Uint8Array {
   const sealed = new Uint8Array(plain.length + 16);
