@@ -1,9 +1,8 @@
-/** Defines what all kinds of backup share: the job, its progress and its summary. */
+/** Defines what all kinds of backup share: the request, its progress and its summary. */
 
 import { DAY_MS } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { type Files, isUnreadable } from "../../base/disk/files.ts";
-import type { BackupFiles } from "./backup_files.ts";
 import type { CheckWatch, DiskTotals } from "./check.ts";
 
 export const BACKUP_CONCURRENCY = 8;
@@ -26,14 +25,6 @@ export interface BackupRequest {
   readonly mayLink: boolean;
   readonly files: Files;
   readonly watch: BackupWatch;
-}
-
-/** One run of `zs3 backup`, which fills the directory `target`. */
-export interface BackupJob extends BackupRequest {
-  readonly target: string;
-  /** Whether the source is a mirror, whose times of arrival can be missing or outdated. */
-  readonly isFromMirror?: boolean;
-  readonly placing: BackupFiles;
 }
 
 export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {

@@ -9,7 +9,8 @@ import { ContentBackup } from "../../cluster/peers/maintenance/content_backup.ts
 import { measureContent } from "../../cluster/peers/maintenance/content_backup_need.ts";
 import { ContentCheck } from "../../cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
-import type { BackupJob, BackupRequest, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupRequest, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { BackupJob } from "../../jobs/maintenance/backup_job.ts";
 import type { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
 import type { BackupNeed } from "../../jobs/maintenance/backup_room.ts";
 import type { Checkable } from "../../jobs/maintenance/check.ts";

@@ -2,7 +2,8 @@
 
 import type { Database } from "../../base/disk/database.ts";
 import { unlessUnreadable } from "../../base/disk/files.ts";
-import type { BackupJob, BackupRequest } from "../../jobs/maintenance/backup.ts";
+import type { BackupRequest } from "../../jobs/maintenance/backup.ts";
+import type { BackupJob } from "../../jobs/maintenance/backup_job.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";

@@ -6,12 +6,12 @@
 
 import {
   BACKUP_CONCURRENCY,
-  type BackupJob,
   type BackupSummary,
   markUnreadable,
   readSource,
   reportUnreadable,
 } from "../../../jobs/maintenance/backup.ts";
+import type { BackupJob } from "../../../jobs/maintenance/backup_job.ts";
 import { blockPath, FOLDERS } from "../../blocks/disks/block_files.ts";
 import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type { ContentView } from "../records/content_view.ts";
