@@ -93,7 +93,8 @@ Deno.test("eviction announces what it deletes around locked versions", async (t)
       const body = `<Quota><StorageQuota>${bytes}</StorageQuota><WhenFull>evict</WhenFull></Quota>`;
       await send("PUT", "/held?quota", { body });
       await using temp = await TempDir.make();
-      const { store, clock } = server;
+      const { store } = server;
+      const clock = { now: () => server.clock.nowMs };
       const options = { store, clock, folder: temp.path, timers: systemTimers, log: silentLog };
       await using quotas = new Quotas(options);
       await runJob(quotas, store);
