@@ -56,29 +56,32 @@ class UntrustedReports implements ProxyReports {
   /** Ignores a public sender's report, as AWS does, so that a policy can admit a CDN. */
   #read(): readonly Origin[] {
     if (!isAmong(this.#sender.address, PRIVATE_NETWORKS)) return [];
-    const { chains, schemes } = readProxyHeaders(this.#request.headers);
-    return combine(this.#sender, chains.flat(), schemes);
+    const { chains, schemes, protos } = readProxyHeaders(this.#request.headers);
+    return combine(this.#sender, chains.flat(), [...protos, ...schemes]);
   }
 }
 
 /**
  * The client is the last hop that is not a trusted proxy, because the earlier ones can be forged.
  * A proxy passes on the headers that it does not set, so any one header may be forged too. Policies
- * must therefore allow the client of each header, and every reported scheme must be encrypted.
+ * must therefore allow the client of each header. `X-Forwarded-Proto` alone decides the scheme if it
+ * is present, because behind a TLS terminator, an inner proxy reports its own scheme in the others.
  */
 function readTrustedReport(
   { headers }: Pick<Request, "headers">,
   connection: Origin,
   trusted: readonly string[],
 ): Sender {
-  const { chains, schemes } = readProxyHeaders(headers);
+  const { chains, schemes, protos } = readProxyHeaders(headers);
   const isClient = ({ address }: Hop): boolean =>
     address === undefined || !isAmong(address, trusted);
   // Each chain ends with its client. If all of its hops are trusted, that is the first one.
   const paths = chains.map((hops) => hops.slice(0, Math.max(hops.findLastIndex(isClient), 0) + 1));
   const clients = paths.flatMap((hops) => hops.slice(-1));
   const named = clients.find(({ address }) => address !== undefined);
-  const reported = [...schemes, ...clients.flatMap(({ isSecure }) => isSecure ?? [])];
+  const reported = protos.length > 0
+    ? protos
+    : [...schemes, ...clients.flatMap(({ isSecure }) => isSecure ?? [])];
   const sender = {
     address: plainAddress(named?.address ?? connection.address),
     isSecure: reported.length > 0 && !reported.includes(false),
@@ -87,7 +90,8 @@ function readTrustedReport(
     const client = hops.at(-1);
     if (client?.address === undefined || !isClient(client)) return [];
     // A private client may itself be a proxy, whose report is untrusted.
-    return isAmong(client.address, PRIVATE_NETWORKS) ? hops : [client];
+    const behind = isAmong(client.address, PRIVATE_NETWORKS) ? hops.slice(0, -1) : [];
+    return [...behind, { address: client.address }];
   });
   const origins = combine(sender, others, []);
   return { ...sender, reports: { isDisputed: false, listOrigins: () => origins } };

@@ -15,7 +15,9 @@ export interface Hop {
 export interface ProxyHeaders {
   /** The hops of each header that is present, in order of precedence. A proxy appends its hop. */
   readonly chains: readonly (readonly Hop[])[];
-  /** For each scheme that belongs to no particular hop, whether it is encrypted. */
+  /** For each scheme in `X-Forwarded-Proto`, whether it is encrypted. */
+  readonly protos: readonly boolean[];
+  /** For each scheme in `X-Forwarded-Scheme`, whether it is encrypted. */
   readonly schemes: readonly boolean[];
 }
 
@@ -32,7 +34,8 @@ export function readProxyHeaders(headers: Pick<Headers, "get">): ProxyHeaders {
   ];
   return {
     chains: chains.filter((chain) => chain.length > 0),
-    schemes: [...read("x-forwarded-proto"), ...read("x-forwarded-scheme")].map(isSecureScheme),
+    protos: read("x-forwarded-proto").map(isSecureScheme),
+    schemes: read("x-forwarded-scheme").map(isSecureScheme),
   };
 }
 

@@ -64,7 +64,7 @@ Deno.test("a client cannot hide the element that a trusted proxy appends to Forw
 });
 
 Deno.test("a header that a trusted proxy passes on cannot replace the one that it sets", () => {
-  const forged = { "x-forwarded-for": "192.168.1.5", "x-forwarded-proto": "https" };
+  const forged = { "x-forwarded-for": "192.168.1.5", "x-forwarded-scheme": "https" };
   assertEquals(
     listOrigins("10.0.0.1", { ...forged, forwarded: "for=203.0.113.9;proto=http" }),
     ["192.168.1.5", "203.0.113.9"],
@@ -84,6 +84,14 @@ Deno.test("a trusted proxy's client is secure only if every reported scheme is",
   for (const text of ["", "http", "https, http", "tls"]) {
     assertEquals(names.map(isSecure(text)), [false, false], text);
   }
+});
+
+Deno.test("a trusted proxy's X-Forwarded-Proto outranks the scheme of an inner proxy", () => {
+  const inner = { "x-forwarded-scheme": "http", forwarded: "for=203.0.113.9;proto=http" };
+  const outer = { "x-forwarded-proto": "https" };
+  assertEquals(listOrigins("10.0.0.1", { ...inner, ...outer }), ["https 203.0.113.9"]);
+  const forged = { "x-forwarded-proto": "http", "x-forwarded-scheme": "https" };
+  assertEquals(listOrigins("10.0.0.1", forged), ["10.0.0.1"]);
 });
 
 Deno.test("an untrusted report counts only from a private address, and never replaces it", () => {
