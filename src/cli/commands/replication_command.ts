@@ -10,6 +10,11 @@ import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import { StartError } from "../../base/start_error.ts";
+import {
+  describeUnprotected,
+  findUnprotected,
+} from "../../copies/replication/targets/rule_changes.ts";
+import type { ReplicationRule } from "../../store/rules/replication_targets.ts";
 import { idOfName } from "../../copies/replication/targets/target_store.ts";
 import {
   type Capabilities,
@@ -44,6 +49,7 @@ import { runWaitCommand } from "./wait_command.ts";
 
 const TEMPORARY =
   "the credentials are temporary: run this command with new ones before they expire";
+const OVERRIDES = "this rule overrides narrower ones:";
 const OVERRIDDEN = "this rule has no effect, because a wider one has a higher priority: " +
   "zs3 replication list shows the rules";
 const ENCRYPTED = "the copy is encrypted: zs3 replication sheet prints its recovery key";
@@ -127,6 +133,7 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const { target, ...rule } = remote;
   const { excluded, included, takesOver, encrypts } = config.wholeServer ?? {};
   const shortening = await confirmShortening(transfer, remote);
+  const oldRules = await readRulesAtRisk(config, remote);
   const path = findLocalPath(target);
   using _request = path === undefined ? undefined : openMirrorRequest(path);
   const access = path === undefined ? { ...target, takesOver } : { url: path };
@@ -144,7 +151,16 @@ async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<n
   const isDown = !path && config.wholeServer !== undefined && added.target.state === "down";
   const lines = path === undefined ? remoteLines(added, remote) : mirrorLines(added, path, config);
   if (isDown) lines.push(...problemLines(added.target, style));
-  if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening }));
+  const rules = "rules" in added.target ? added.target.rules : [];
+  const unprotected = findUnprotected(oldRules, rules).filter((it) => it !== remote.prefix);
+  const overridden = unprotected.length > 0 ? unprotected : undefined;
+  if (overridden) {
+    lines.unshift(
+      OVERRIDES,
+      ...overridden.map((it) => `  ${oneLine(describeUnprotected(it))}`),
+    );
+  }
+  if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening, overridden }));
   else for (const line of lines) if (line) print(line);
   const { sheet = [], hasNewKey } = added;
   if (config.check.isJson) return isDown ? 1 : 0;
@@ -195,6 +211,19 @@ async function confirmShortening(
   for (const line of problemLines(reportProblems(holds), style)) print(line);
   if (!asks || confirm("Delete that?")) return preview;
   throw new StartError("nothing was changed");
+}
+
+/**
+ * Returns the target's rules if the new one copies deletions. It then also deletes the copies that
+ * a narrower, disabled rule has left.
+ */
+async function readRulesAtRisk(
+  config: Config,
+  { target, prefix, copiesDeletions }: RemoteConfig,
+): Promise<readonly ReplicationRule[]> {
+  if (prefix === undefined || !copiesDeletions || config.wholeServer) return [];
+  const { targets } = await readOverview(config);
+  return targets.find(({ id }) => id === idOfName(target.url))?.rules ?? [];
 }
 
 /** Returns the past at a URL, which several buckets or a removed target may have left there. */

@@ -76,3 +76,17 @@ Deno.test("a wider rule with deletions spares the copies of a narrower one", asy
   }
   assertNotMatch(await world.run("list"), /overridden/);
 });
+
+Deno.test("a wider rule with deletions names the prefix of a disabled rule", async () => {
+  await using world = await openWorld("files");
+  const { source } = world;
+  await world.add("--prefix=2026/tax/");
+  assertNotMatch(await world.add("--prefix=2026/t", "--deletions"), /overrides/);
+  const { text } = await source.must("GET", "/files?replication");
+  await source.must("PUT", "/files?replication", text.replaceAll(">Enabled<", ">Disabled<"));
+  assertMatch(
+    await world.add("--prefix=2026/", "--deletions"),
+    /starts with 2026\/tax\/ will then permanently delete its copy/,
+  );
+  assertNotMatch(await world.add("--prefix=2026/", "--deletions"), /overrides/);
+});
