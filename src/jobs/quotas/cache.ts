@@ -13,12 +13,13 @@ import type { ObjectInfo } from "../../store/object_store.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
 import { COPY_CHECK_BATCH } from "../copy_check.ts";
 import { type AgeOptions, openAges } from "../clock/ages.ts";
-import { Arrivals } from "./arrivals.ts";
+import { Arrivals, isOversized } from "./arrivals.ts";
 import { quotaExceeded } from "./bucket_size.ts";
 import { CacheScan } from "./cache_scan.ts";
 import type { Evictable } from "./disk_room.ts";
 import type { DropCount } from "./drop_count.ts";
 import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
+import { OpenFiles } from "./open_files.ts";
 import { loadReadTimes } from "./read_times.ts";
 import { Recorder, type RecorderOptions } from "./recorder.ts";
 import type { Listing } from "./saved_listings.ts";
@@ -47,7 +48,7 @@ const RECHECKED_KEYS_MAX = 128;
 
 export interface CacheOptions
   extends
-    Omit<EvictionOptions, "table" | "onQuota" | "isRecorder">,
+    Omit<EvictionOptions, "table" | "openFiles" | "onQuota" | "isRecorder">,
     Pick<RecorderOptions, "onDropped">,
     AgeOptions {
   readonly tablePath: string;
@@ -80,6 +81,7 @@ export class Cache implements Evictable, Disposable {
   readonly #eviction: Eviction;
   readonly #recorder: Recorder;
   readonly #arrivals: Arrivals;
+  readonly #openFiles: OpenFiles;
   readonly #closing = new AbortController();
   readonly #uploads = new UploadSizes();
   #reservedBytes = 0;
@@ -105,18 +107,15 @@ export class Cache implements Evictable, Disposable {
     this.table = new UseTable({ path: options.tablePath, onFault: options.onFault });
     const onQuota = (stored: Quota | undefined) => this.noteQuota(stored);
     const isRecorder = () => this.isRecorder;
-    this.#eviction = new Eviction({ ...options, table: this.table, onQuota, isRecorder });
-    this.#arrivals = new Arrivals({ ...options, table: this.table });
+    const openFiles = this.#openFiles = new OpenFiles(options.clock);
+    const parts = { ...options, table: this.table, openFiles };
+    this.#eviction = new Eviction({ ...parts, onQuota, isRecorder });
+    this.#arrivals = new Arrivals(parts);
     const onDropped = (object: ObjectInfo): void => {
       this.#arrivals.noteDrop();
       options.onDropped(object);
     };
-    this.#recorder = new Recorder({
-      ...options,
-      table: this.table,
-      eviction: this.#eviction,
-      onDropped,
-    });
+    this.#recorder = new Recorder({ ...parts, eviction: this.#eviction, onDropped });
   }
 
   get bucket(): string {
@@ -131,9 +130,9 @@ export class Cache implements Evictable, Disposable {
     return this.#uploads;
   }
 
-  /** The bytes that count against a write. A recorder drops no files for uncompleted parts. */
+  /** The bytes that count against a write. A recorder drops nothing for parts or open files. */
   get #bindingBytes(): number {
-    return this.isRecorder ? this.table.totals.bytes : this.bytes;
+    return this.isRecorder ? this.table.totals.bytes - this.#openFiles.countBytes() : this.bytes;
   }
 
   /** The size that the cache will have after the writes that it has admitted. */
@@ -178,7 +177,7 @@ export class Cache implements Evictable, Disposable {
   }
 
   findOldestMs(): number {
-    const [oldest] = this.table.oldest(this.#eviction.skipped?.last);
+    const [oldest] = this.#eviction.oldest(this.#eviction.skipped?.last);
     return oldest?.position ?? Number.MAX_SAFE_INTEGER;
   }
 
@@ -194,6 +193,7 @@ export class Cache implements Evictable, Disposable {
     this.freedBytes += change.freedBytes;
     this.#scan?.noteChange(change.key);
     this.table.apply(change);
+    this.#openFiles.forget(change.key);
     // After a crash, a listing could order the arrivals only by a clock that may be wrong.
     if (this.isRecorder && change.addedBytes !== undefined) void this.table.flush();
   }
@@ -205,6 +205,7 @@ export class Cache implements Evictable, Disposable {
 
   async reserve(bytes: number, mayDrop = true): Promise<Reservation> {
     if (!this.table.totals.isCounted || this.isRecorder) await this.#awaitFirstScan();
+    this.#openFiles.noteUpload();
     // In a cache that is above its quota, a write waits only until it has made room for itself.
     await this.#take(bytes, Math.max(this.quota.bytes, this.#bindingBytes), mayDrop);
     if (this.#needsTrim() && !this.#skipsSearch()) {
@@ -237,6 +238,7 @@ export class Cache implements Evictable, Disposable {
 
   async dropForWrite(bytes: number, uploadId?: string): Promise<number> {
     await this.#awaitFirstScan();
+    this.#openFiles.noteUpload();
     // An upload may never end, so it displaces objects only until both take the same space. The
     // parts of other uploads do not count, because abandoned ones would stop the recorder.
     const ownBytes = uploadId === undefined ? 0 : this.#uploads.sizeOf(uploadId);
@@ -305,7 +307,7 @@ export class Cache implements Evictable, Disposable {
     arrivals.settle(this.quota.bytes, check?.isDown === true);
     const findLack = () =>
       this.isRecorder && this.#isEnforced() ? arrivals.findLack(this.quota.bytes) : 0;
-    const isExempt = (use: DatedUse) => arrivals.isExempt(use, this.quota.bytes);
+    const isExempt = (use: DatedUse) => isOversized(use, this.quota.bytes);
     while (findLack() > 0 && await this.#recorder.makeRoom(findLack, isExempt));
   }
 
@@ -343,8 +345,15 @@ export class Cache implements Evictable, Disposable {
     const savedReads = await loadReadTimes(savedReadsPath);
     await this.#countUploads();
     const { signal } = this.#closing;
+    const isFirst = this.#lastScan.endedMs === -Infinity || !this.table.totals.isCounted;
     const onListed = (use: DatedUse, addedBytes: number): void => {
-      if (this.isRecorder) this.#arrivals.noteListed(use, addedBytes, this.quota.bytes);
+      if (!this.isRecorder) return;
+      this.#arrivals.noteListed(use, addedBytes, this.quota.bytes);
+      if (isFirst) this.#openFiles.noteExisting(use);
+    };
+    const onCorrected = (key: string, found: DatedUse | undefined): void => {
+      if (found === undefined) this.#openFiles.forget(key);
+      else if (this.isRecorder && !isFirst) this.#openFiles.noteChanged(found);
     };
     this.#scan = new CacheScan({
       ...this.#options,
@@ -352,6 +361,7 @@ export class Cache implements Evictable, Disposable {
       savedReads,
       signal,
       onListed,
+      onCorrected,
     });
     await this.#scan.run();
     this.#arrivals.noteListing(startDateMs, this.quota.bytes);

@@ -26,6 +26,8 @@ export interface CacheScanOptions {
   readonly signal: AbortSignal;
   /** Receives each listed key, with the bytes by which it is about to grow in the table. */
   readonly onListed: (use: DatedUse, addedBytes: number) => void;
+  /** Receives each key whose change the table has missed, with undefined if it has no file. */
+  readonly onCorrected: (key: string, found: DatedUse | undefined) => void;
 }
 
 export class CacheScan {
@@ -35,6 +37,8 @@ export class CacheScan {
   readonly #positionMin: number;
   #lastPosition = -Infinity;
   readonly #tied: Use[] = [];
+  /** The keys of this batch whose current version is a delete marker. */
+  readonly #deleted = new Set<string>();
 
   constructor(options: CacheScanOptions) {
     this.#options = options;
@@ -55,9 +59,11 @@ export class CacheScan {
       const { key, modifiedMs } = infoOf(versions[0]);
       const usedMs = Math.max(modifiedMs, savedReads?.(key) ?? 0);
       listed.set(key, { key, bytes: sizeOf(versions), usedMs });
+      if (versions[0].kind === "marker") this.#deleted.add(key);
       if (listed.size < SCAN_BATCH) continue;
       await this.#merge(listed, after, key);
       listed.clear();
+      this.#deleted.clear();
       after = key;
       this.#changed = [new Set(), this.#changed[0]];
     }
@@ -92,7 +98,8 @@ export class CacheScan {
 
   #correct(key: string, found: DatedUse | undefined): void {
     if (this.#changed.some((keys) => keys.has(key))) return;
-    const { table, onListed } = this.#options;
+    const { table, onListed, onCorrected } = this.#options;
+    onCorrected(key, this.#deleted.has(key) ? undefined : found);
     if (found) onListed(found, Math.max(0, found.bytes - (table.find(key)?.bytes ?? 0)));
     table.set(key, found, this.#positionMin);
     const placed = table.find(key);

@@ -22,6 +22,7 @@ import { NULL_VERSION } from "../../store/version_id.ts";
 import { BEING_COPIED, COPY_CHECK_BATCH, type CopyCheck, type CopyChecks } from "../copy_check.ts";
 import { sizeOf } from "./bucket_size.ts";
 import type { PeerUses } from "./cache_peers.ts";
+import type { OpenFiles } from "./open_files.ts";
 import type { Use } from "./use_file.ts";
 import type { UseTable } from "./use_table.ts";
 
@@ -42,6 +43,7 @@ export interface EvictionOptions {
   readonly store: ObjectStore;
   readonly bucket: string;
   readonly table: UseTable;
+  readonly openFiles: OpenFiles;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly copies?: CopyChecks | undefined;
@@ -143,6 +145,12 @@ export class Eviction {
     return true;
   }
 
+  /** Yields the entries after `after` that may be evicted or dropped, oldest first. */
+  oldest(after: Use | undefined): IteratorObject<Use> {
+    const { table, openFiles, isRecorder } = this.#options;
+    return table.oldest(after).filter(({ key }) => !(openFiles.has(key) && isRecorder()));
+  }
+
   /** Lists the oldest keys that reach the goal, and as many more as have been skipped. */
   #select({ findBytes, expiresBeforeMs = Infinity, ageFrom = (ms) => ms }: Goal): Use[] {
     let bytes = findBytes();
@@ -151,7 +159,7 @@ export class Eviction {
     const selected: Use[] = [];
     // An entry that is dated in the future must not hold up the expiry of those behind it.
     const datedMsMax = expiresBeforeMs === Infinity ? Infinity : this.#options.clock.now();
-    const oldest = this.#options.table.oldest(this.skipped?.last).take(SELECTION_READS_MAX);
+    const oldest = this.oldest(this.skipped?.last).take(SELECTION_READS_MAX);
     for (const use of oldest.filter(({ usedMs }) => usedMs <= datedMsMax).take(limit)) {
       if (ageFrom(use.usedMs) >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
       selected.push(use);
@@ -177,7 +185,7 @@ export class Eviction {
 
   /** Finds the versions of the keys, and corrects the entries that prove to be out of date. */
   async confirm(uses: readonly Use[], kept = new Map<Use, Kept>()): Promise<Candidate[]> {
-    const { store, bucket, table, findPeerUses, onQuota } = this.#options;
+    const { store, bucket, table, openFiles, findPeerUses, onQuota, isRecorder } = this.#options;
     const [found, peerUses] = await Promise.all([
       store.findBucket(bucket),
       findPeerUses(uses.map(({ key }) => key)),
@@ -190,13 +198,17 @@ export class Eviction {
       const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);
       if (!this.isUnchanged(use)) return [];
       if (newest === undefined) {
+        openFiles.forget(key);
         table.set(key, undefined);
         return [];
       }
       const versions = [newest, ...noncurrent] as const;
-      const usedMs = Math.max(use.usedMs, peerUsedMs, infoOf(newest).modifiedMs);
+      const { modifiedMs } = infoOf(newest);
+      const usedMs = Math.max(use.usedMs, peerUsedMs, modifiedMs);
       const bytes = sizeOf(versions);
       if (usedMs === use.usedMs && bytes === use.bytes) return [{ use, versions }];
+      if (newest.kind === "marker") openFiles.forget(key);
+      else if (isRecorder()) openFiles.noteChanged({ key, bytes, usedMs: modifiedMs });
       table.set(key, { key, bytes, usedMs });
       return [];
     };

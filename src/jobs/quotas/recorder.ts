@@ -5,7 +5,6 @@
 
 import { nextTurn } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
-import { infoOf } from "../../store/all_versions.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { isLocked } from "../../store/rules/object_lock.ts";
 import { BEING_COPIED, type CopyCheck } from "../copy_check.ts";
@@ -96,18 +95,13 @@ export class Recorder {
     let after: Use | undefined;
     for (let corrections = 0; plannedBytes < findBytes(); await nextTurn()) {
       await table.flush();
-      // Confirming a file that is still being written would read it in vain.
-      const uses = table.oldest(after).filter((use) => !isExempt(use)).take(PAGE_KEYS).toArray();
+      const uses = eviction.oldest(after).filter((use) => !isExempt(use)).take(PAGE_KEYS).toArray();
       if (uses.length === 0) break;
       const candidates = await eviction.confirm(uses);
       const isCorrected = !uses.every((use) => eviction.isUnchanged(use));
       if (isCorrected && corrections++ < CORRECTIONS_MAX) continue;
       after = uses.at(-1);
-      // The table keeps a key's latest time, which hides a change after the clock went back.
-      const unlocked = candidates.filter((each) =>
-        objectsOf(each).every(isFree) &&
-        !isExempt({ ...each.use, usedMs: infoOf(each.versions[0]).modifiedMs })
-      );
+      const unlocked = candidates.filter((each) => objectsOf(each).every(isFree));
       if (unlocked.length === 0) continue;
       const check = checks.use(await copies?.open(bucket));
       const examined = await Promise.all(unlocked.map(async (candidate) => {

@@ -137,11 +137,11 @@ Deno.test("files that a program writes into the directory count as writes", asyn
   await using box = await openRecorder();
   box.line.conditions.isDown = true;
   box.line.disconnect();
-  // The names count down, and the dates are those of files that were finished a minute ago.
+  // The names count down, and the dates are those of files that were finished three minutes ago.
   for (const [at, key] of [..."yxwvutsr"].entries()) {
     const path = `${box.dataDir}/${key}.part`;
     Deno.writeFileSync(path, new Uint8Array(190 * KiB));
-    const date = new Date(Date.now() - 60_000 + at * 1000);
+    const date = new Date(Date.now() - 180_000 + at * 1000);
     Deno.utimeSync(path, date, date);
     Deno.renameSync(path, `${box.dataDir}/rec/${key}`);
     if (at === 0) await box.untilOutage();

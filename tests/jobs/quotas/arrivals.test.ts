@@ -1,20 +1,23 @@
 /** Tests what a recorder drops for the files that another program writes into its directory. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { appendFileSync } from "node:fs";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
-import { LASTING_MS, REST_MS } from "../../../src/jobs/quotas/arrivals.ts";
+import { LASTING_MS } from "../../../src/jobs/quotas/arrivals.ts";
+import { REST_MS } from "../../../src/jobs/quotas/open_files.ts";
 import { Quotas } from "../../../src/jobs/quotas/quotas.ts";
+import { NO_META } from "../../../src/copies/import/remote_source.ts";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
 
 /** Opens a recorder that holds three files of the default size. Time passes only in `pass`. */
-async function openRecorder(existing = "") {
+async function openRecorder(existing = "", ageMs = 2 * REST_MS) {
   const stack = new AsyncDisposableStack();
   const local = stack.use(await openLocalBucket());
   const { store, bucket, dataDir } = local;
-  const startMs = Date.now() - DAY_MS;
+  // The first pass ends at the present, so that uploads have recent dates.
+  const startMs = Date.now() - 1000;
   let passedMs = 0;
   const now = () => startMs + passedMs;
   const timers = { ...systemTimers, elapsed: () => systemTimers.elapsed() + passedMs };
@@ -40,7 +43,7 @@ async function openRecorder(existing = "") {
       Deno.utimeSync(path, new Date(now() - ageMs), new Date(now() - ageMs));
     }
   };
-  write(existing, { ageMs: 2 * REST_MS });
+  write(existing, { ageMs });
   await limit(350);
   const folder = `${dataDir}/.index/reads`;
   const options = { store, folder, timers, log: silentLog, clock: { now }, copies };
@@ -51,6 +54,12 @@ async function openRecorder(existing = "") {
     target,
     limit,
     write,
+    async upload(keys: string) {
+      for (const key of keys) {
+        const body = ReadableStream.from([new Uint8Array(100)]);
+        await store.put({ bucket, key, body, sizeHint: 100, finalize: () => NO_META });
+      }
+    },
     kinds: () => quotas.listProblems().map(({ kind }) => kind),
     /** Runs the job after this time, and returns the files that are left. */
     async pass(ms = REST_MS) {
@@ -63,7 +72,7 @@ async function openRecorder(existing = "") {
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
-  await recorder.pass();
+  await recorder.pass(1000);
   return recorder;
 }
 
@@ -91,7 +100,8 @@ Deno.test("files are dropped in the order of their arrival, although their dates
   recorder.write("yx", { ageMs: DAY_MS });
   await recorder.pass();
   recorder.write("wv", { ageMs: 2 * DAY_MS });
-  assertEquals(await recorder.pass(), "vwx");
+  await recorder.pass();
+  assertEquals(await recorder.pass(LASTING_MS), "vwx");
   recorder.write("ut", { ageMs: 3 * DAY_MS });
   assertEquals(await recorder.pass(), "tuv");
 });
@@ -137,4 +147,43 @@ Deno.test("a restore into a full recorder drops no recording", async () => {
   recorder.target.sent = "b";
   await restore();
   assertEquals(await recorder.pass(), "acold");
+});
+
+Deno.test("a sent log with a line per minute is evicted only once it has rested", async () => {
+  await using recorder = await openRecorder("l", 0);
+  recorder.target.sent = "labcdefgh";
+  for (const keys of ["abcd", "efgh"]) {
+    recorder.write(keys);
+    assertStringIncludes(await recorder.pass(61_000), "l");
+    recorder.write("l", { bytes: 1 });
+  }
+  assertEquals(await recorder.pass(61_000), "ghl");
+  recorder.write("xyz");
+  assertEquals(await recorder.pass(61_000), "xyz");
+});
+
+for (const sent of ["", "labcde"]) {
+  Deno.test(`uploads displace ${sent ? "sent" : "unsent"} uploads, and no open file`, async () => {
+    await using recorder = await openRecorder("l");
+    recorder.target.isDown = true;
+    // No listing has seen this change when the uploads need room.
+    recorder.write("l", { bytes: 100 });
+    recorder.target.sent = sent;
+    await recorder.upload("abcde");
+    assertEquals(await recorder.pass(1000), sent ? "el" : "cdel");
+  });
+}
+
+Deno.test("after a start, recent files make room for uploads", async () => {
+  await using recorder = await openRecorder("abc", 0);
+  await recorder.upload("d");
+  assertEquals(await recorder.pass(1000), "bcd");
+});
+
+Deno.test("old files that are copied in drop nothing during a brief outage", async () => {
+  await using recorder = await openRecorder("abc");
+  recorder.target.isDown = true;
+  recorder.write("wxyz", { ageMs: DAY_MS });
+  assertEquals([await recorder.pass(33_000), recorder.kinds()], ["abcwxyz", []]);
+  assertEquals(await recorder.pass(LASTING_MS), "xyz");
 });

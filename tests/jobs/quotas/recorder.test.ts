@@ -18,6 +18,7 @@ Deno.test("versions that were dropped stay counted if their key is then overwrit
   const options = {
     dropsPath: `${temp.path}/drops`,
     onDropped() {},
+    openFiles: new Set(),
     timers: systemTimers,
     clock: systemTimers,
     table: { flush() {}, find: () => use, oldest: (after) => (after ? [] : [use]).values() },

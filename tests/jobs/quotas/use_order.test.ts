@@ -73,7 +73,12 @@ Deno.test("expiry under a late clock does not read the whole table in one turn",
   let reads = 0;
   const oldest = table.oldest.bind(table);
   table.oldest = (after) => oldest(after).filter(() => ++reads);
-  const eviction = new Eviction({ table, clock: { now: () => DAY_MS }, timers: systemTimers });
+  const eviction = new Eviction({
+    table,
+    openFiles: new Set(),
+    clock: { now: () => DAY_MS },
+    timers: systemTimers,
+  });
   await eviction.runBatch({ findBytes: () => Infinity, expiresBeforeMs: 0 });
   assert(reads > 0 && reads < 2500, `${reads}`);
 });

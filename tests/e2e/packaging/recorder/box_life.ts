@@ -199,8 +199,8 @@ export class BoxLife {
   }
 
   /**
-   * Moves clips that were finished a minute ago into the bucket's directory, and waits until the
-   * bucket fits.
+   * Moves clips that were finished three minutes ago into the bucket's directory, and waits until
+   * the bucket fits.
    */
   async #writeFiles(count: number): Promise<void> {
     const { machine, api } = this.#box;
@@ -213,7 +213,7 @@ export class BoxLife {
           touch -d "$2" ${DISK}/clip && mv ${DISK}/clip "${DISK}/zs3/rec/$3" && echo written
         else rm -f ${DISK}/clip; echo refused; fi`,
         `${machine.dir}/clip`,
-        new Date(Date.now() + api.clockOffsetMs - 60_000).toISOString(),
+        new Date(Date.now() + api.clockOffsetMs - 180_000).toISOString(),
         key,
       );
       this.story.push(`${key} of ${body.length / KiB} KiB: ${result}`);
