@@ -17,7 +17,7 @@ function drainOf(world, sync, moves?, scan?) {
     removeEvents: (events) => world.queue = world.queue.filter((it) => !events.includes(it)),
   };
   return new QueueDrain({
-    store: { index },
+    store: { index, knownSettings: () => world.settings },
     bucket: "own",
     target: { id: "id", url: "/mirror", rules: [] },
     progress: { failures: world.failures ?? [] },
@@ -46,7 +46,7 @@ async function simulate(
     replaced = " 1",
     waitSecond = Infinity,
     isCluster = false,
-    onStep = (_queue) => {},
+    onStep = (_queue, _world) => {},
   } = {},
 ) {
   const world = { second: 0, queue: [] };
@@ -62,7 +62,7 @@ async function simulate(
     const text = `${kind} ${world.second * 1000} ${size += growth}${replaced}`;
     if (changes-- > 0) world.queue.push({ key: "log", text, second: world.second });
     await drain.run();
-    onStep(world.queue);
+    onStep(world.queue, world);
   }
   return copies;
 }
@@ -164,4 +164,15 @@ Deno.test("a wait ends a pause, and a cluster has none", async () => {
   assertEquals(await simulate("write", GiB, 1, 9, { growth: 1, waitSecond: 5 }), [0, 1, 5, 65]);
   assertEquals(await simulate("found", GiB, 3, 3, { replaced: "", waitSecond: 3 }), [3, 33]);
   assertEquals(await simulate("write", GiB, 1, 4, { growth: 1, isCluster: true }), [0, 1, 2, 3]);
+});
+
+Deno.test("a bucket has no pause from the moment at which it evicts", async () => {
+  const simulateQuota = (whenFull: string) => {
+    const onStep = (_queue, world) => {
+      if (world.second === 3) world.settings = { quota: JSON.stringify({ bytes: GiB, whenFull }) };
+    };
+    return simulate("write", 8 * MiB, 1, 7, { growth: 1, onStep });
+  };
+  assertEquals(await simulateQuota("evict"), [0, 1, 4, 5, 6]);
+  assertEquals(await simulateQuota("refuse"), [0, 1, 31]);
 });

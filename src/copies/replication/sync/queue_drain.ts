@@ -9,6 +9,7 @@ import { Semaphore } from "../../../base/async/semaphore.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import { MiB } from "../../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
+import { isCache } from "../../../store/quota.ts";
 import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
 import { EditBackoff } from "./edit_backoff.ts";
 import type { DirtyKey } from "../targets/progress.ts";
@@ -127,7 +128,7 @@ export class QueueDrain {
 
   /** Returns whether the key changes so often that its copies are spaced out. */
   isPaced(key: string): boolean {
-    return this.#backoff.has(key);
+    return this.#mayPause() && this.#backoff.has(key);
   }
 
   /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
@@ -170,7 +171,7 @@ export class QueueDrain {
         if (this.#isLeftToComparison(ofKey)) this.#finished.push(...ofKey);
         else if (this.#awaitsSearch(key, ofKey)) waiting.add(key);
         else if (this.#awaitsOldKey(key, ofKey)) postponed.add(key);
-        else if (this.#backoff.has(key)) edited.getOrInsert(key, []).push(...ofKey);
+        else if (this.isPaced(key)) edited.getOrInsert(key, []).push(...ofKey);
         else hasStarted = await this.#start(key, ofKey);
       }
       if (events.length < REPLICATION_BATCH_MAX) break;
@@ -186,6 +187,16 @@ export class QueueDrain {
     this.#postponed = postponed;
     this.#waiting = waiting;
     return hasStarted;
+  }
+
+  /**
+   * Returns whether the copies of a busy key may be spaced out. In a cluster, nothing grows in
+   * place, and a wait on another node could not end a pause. A bucket that evicts may need a key's
+   * space for the next write, and a slow line could not make up for the pause by then.
+   */
+  #mayPause(): boolean {
+    const { store, bucket, scan } = this.#options;
+    return scan !== undefined && !isCache(store.knownSettings(bucket));
   }
 
   /**
@@ -244,13 +255,13 @@ export class QueueDrain {
 
   #hasWaitedEnough(key: string, events: readonly QueuedEvent[]): boolean {
     const [first] = events;
-    return events.length >= GROWING_SEARCHES_MAX || this.#backoff.has(key) ||
+    return events.length >= GROWING_SEARCHES_MAX || this.isPaced(key) ||
       (first !== undefined && this.#options.scan?.isUrgent(first) === true);
   }
 
   /** Waits for a free slot, and then copies the key in the background. */
   async #start(key: string, events: readonly QueuedEvent[]): Promise<true> {
-    const { copier, background, progress, scan, timers, signal } = this.#options;
+    const { copier, background, progress, timers, signal } = this.#options;
     const entries = events.map(parseEntry);
     const dirty = mergeEntries(key, entries);
     if (entries.some((it) => it.kind === "found" && !isDiscovery(it))) {
@@ -269,8 +280,7 @@ export class QueueDrain {
         this.#busy.delete(key);
         return;
       }
-      // In a cluster, nothing grows in place, and a wait on another node could not end a pause.
-      if (scan !== undefined) this.#backoff.noteCopy(key, entries, timers.elapsed());
+      if (this.#mayPause()) this.#backoff.noteCopy(key, entries, timers.elapsed());
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
       // A recorder would count the object as unsent for as long as its entries are queued.
