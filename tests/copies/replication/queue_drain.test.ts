@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
-import { GiB, MiB } from "../../../src/base/limits.ts";
+import { GiB, KiB, MiB } from "../../../src/base/limits.ts";
 import {
   QueueDrain,
   REPLICATION_BATCH_MAX,
@@ -158,6 +158,21 @@ Deno.test("frequent appends through S3 share their copies, and do not fill the q
   const onStep = (queue) => longest = Math.max(longest, queue.length);
   const copies = await simulate("write", 8 * MiB, 1, 200, { replaced: "", growth: 1, onStep });
   assertEquals([copies, longest], [[0, 1, 31, 91, 172, 253], 15]);
+});
+
+Deno.test("a small log that keeps growing is copied at the pace of its size", async () => {
+  for (const kind of ["write", "found"]) {
+    const copies = await simulate(kind, 900_000, 1, 40, { growth: 100 });
+    assertEquals(copies, [0, 1, 2, 3, 12, 21, 30, 39]);
+  }
+  assertEquals(await simulate("write", KiB, 1, 6, { growth: 100 }), [0, 1, 2, 3, 4, 5]);
+});
+
+Deno.test("an overwrite that is no longer ends the pause of a small object", async () => {
+  const onStep = (queue, { second }) => {
+    if (second === 4) queue.push({ key: "log", text: "write 4000 900000", second });
+  };
+  assertEquals(await simulate("write", 900_000, 1, 5, { growth: 100, onStep }), [0, 1, 2, 3, 5]);
 });
 
 Deno.test("a wait ends a pause, and a cluster has none", async () => {
