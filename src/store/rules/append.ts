@@ -10,6 +10,7 @@ import { encryptionOfNew } from "../encryption/bucket_encryption.ts";
 import { explainMissingHash, hashStateOf, UNPROVEN } from "../etag_hash.ts";
 import type { Rule, Version } from "../model.ts";
 import type * as api from "../object_store.ts";
+import { isCache } from "../quota.ts";
 import { type Draft, isSameObject, putObject } from "./changes.ts";
 import { checkCondition } from "./condition.ts";
 import { lockOfNew } from "./object_lock.ts";
@@ -29,11 +30,9 @@ export function checkAppend(
   if (current?.meta.encryption ?? encryptionOfNew(bucket.settings, encryption)) {
     throw cannotAppend("with server-side encryption, because an encrypted file has a sealed end");
   }
+  if (current === undefined && offset > 0) throw missingObject(bucket);
   checkCondition(current, condition);
-  if (current === undefined) {
-    if (offset > 0) throw new S3Error("NoSuchKey");
-    return undefined;
-  }
+  if (current === undefined) return undefined;
   if (current.meta.linkTarget !== undefined) {
     throw cannotAppend("to a symbolic link, because that would change another object");
   }
@@ -98,4 +97,13 @@ export function cannotAppend(reason: string): S3Error {
 
 export function cannotAppendTrailer(): S3Error {
   return cannotAppend("these bytes, because the object would then end like an encrypted file");
+}
+
+/** Returns NoSuchKey. After an eviction, a new start at offset 0 would replace the only copy. */
+function missingObject({ settings }: api.BucketInfo): S3Error {
+  if (!isCache(settings)) return new S3Error("NoSuchKey");
+  return new S3Error("NoSuchKey", {
+    message: "The specified key does not exist. The object may have been evicted. Continue under " +
+      "a new key, because starting again at offset 0 would replace any replicated copy.",
+  });
 }

@@ -1,6 +1,6 @@
 /** Tests PutObject with `x-amz-write-offset-bytes` against AWS's contract. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { checksumOf } from "../../../../src/base/hashes/checksum.ts";
 import { md5 } from "../../../support/bytes.ts";
 import { encode, textOf } from "../../../support/clients/s3_client.ts";
@@ -39,6 +39,19 @@ Deno.test("an append answers with the new size and ETag, and keeps the metadata"
     [reply.headers.get("etag"), "text/plain", "1", "1", new Date(clock.nowMs).toUTCString()],
   );
   assertEquals(textOf((await send("GET", `/${BUCKET}?list-type=2`)).text, "Size"), "7");
+});
+
+Deno.test("in a bucket that evicts, an append to a missing log advises a new key", async () => {
+  const { append, store } = await openLogServer();
+  const advice = /may have been evicted\. Continue under a new key/;
+  assertNotMatch((await append(1, "x")).text, advice);
+  const quota = JSON.stringify({ bytes: 1000, whenFull: "evict" });
+  await store.updateBucket(BUCKET, { settings: { quota } });
+  for (const headers of [{}, { "if-match": "*" }]) {
+    const { status, code, text } = await append(1, "x", headers);
+    assertEquals([status, code], [404, "NoSuchKey"]);
+    assertMatch(text, advice);
+  }
 });
 
 Deno.test("a refused append has AWS's error, and changes nothing", async () => {
