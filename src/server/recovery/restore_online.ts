@@ -33,7 +33,7 @@ import { Sources } from "../../copies/restore/sources/sources.ts";
 import { findUnsentChanges } from "../../copies/restore/sources/unsent_changes.ts";
 import { plainWriter, sendFiles } from "../../copies/restore/writers/plain_writer.ts";
 import { requireSpace } from "../../copies/restore/writers/require_space.ts";
-import { canRepair } from "../../copies/restore/writers/compare_records.ts";
+import { offerRepairs } from "../../copies/restore/repair_offers.ts";
 import { StoreWriter, type StoreWriterOptions } from "../../copies/restore/writers/store_writer.ts";
 import { isWithheldVersion } from "../../copies/restore/moved_states.ts";
 import type { PastAccess } from "../../copies/restore/past_access.ts";
@@ -244,7 +244,7 @@ export async function repairFromCopies(
   const preserve = async (): Promise<undefined> => void await keepAside();
   const files = findRecovery(store);
   const writer = new StoreWriter({ store, files, bucket: info, preserve, trustsRecords: true });
-  const offers = sources.offerVersion(damaged, (copy) => canRepair(damaged, copy));
+  const offers = offerRepairs(sources, damaged, store.index.tree);
   const restore = new Restore({ bucket });
   await restore.run(writer, [key], () => [{ key, policy: { existing: "repair" }, offers }]);
   const [url] = Object.keys(restore.sources);

@@ -88,6 +88,11 @@ export function extendObject<Blob>(
   };
 }
 
+/** Returns whether the object's last change was an append, as `extendObject` records it. */
+export function isAppended({ etag, partCount, meta }: api.ObjectInfo): boolean {
+  return partCount === undefined && meta.encryption === undefined && etag.endsWith("-1");
+}
+
 /** Returns the refusal of an append. A request without the offset would overwrite the object. */
 export function cannotAppend(reason: string): S3Error {
   return notImplemented(

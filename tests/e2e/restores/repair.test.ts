@@ -221,6 +221,37 @@ Deno.test("a single server repairs from a target whose copy has the recorded has
   assertEquals(Deno.readFileSync(`${server.dataDir}/bkt/small`), SMALL);
 });
 
+Deno.test("a shorter copy repairs a log, unless the later appends are damaged", async () => {
+  await using dir = await TempDir.make();
+  const [started, flag] = await startTarget(dir);
+  await using target = started;
+  await using server = await ScrubbedServer.start(`${dir.path}/source`, flag);
+  const keys = ["head", "tail"];
+  const append = (key: string, offset: number, body) =>
+    server.put(`/bkt/${key}`, body, { "x-amz-write-offset-bytes": `${offset}` });
+  for (const key of keys) await append(key, 0, LARGE);
+  await untilCopied(target, ...keys);
+  await target.restart(async () => {
+    for (const key of keys) await append(key, LARGE.length, SMALL);
+    await server.restart(async () => {
+      await server.flip("bkt/head");
+      await server.flip("bkt/tail", LARGE.length + 10);
+    });
+  });
+
+  await server.scrub();
+  await untilRepaired(server, 1);
+  await append("head", LARGE.length + SMALL.length, SMALL);
+  const { bytes } = await server.send("GET", "/bkt/head");
+  assertEquals(md5(bytes), md5(new Uint8Array([...LARGE, ...SMALL, ...SMALL])));
+  const problems = async () => (await server.status()).problems.join("\n");
+  await until(
+    async () => /bkt\/tail.*not have the recorded hash\)/.test(await problems()),
+    "the reason",
+  );
+  assertEquals((await server.send("GET", "/bkt/tail")).status, 500);
+});
+
 Deno.test("damage that only replication has read is not copied, and becomes known", async () => {
   await using dir = await TempDir.make();
   const [started, flag] = await startTarget(dir);
