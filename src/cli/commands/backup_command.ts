@@ -107,10 +107,11 @@ export async function backup(
   const request = await createRequest(config, source, folder.previous, report.watch);
   const disk = await BackupDisk.probe(request.files, folder.path);
   const run = { ...steps, config, log, print, style, openCheck, folder, request, disk, report };
+  const { freeBytes } = disk.findSpace();
   const summary = await fillStaging(run).catch(async (error) => {
     await removeUnfinished(folder.target);
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
-    throw await explainFailure(run, error);
+    throw await explainFailure(run, error, freeBytes);
   });
   await finishBackup(folder, source, summary.kind === "content" ? "cluster.db" : "catalog.db");
   bar.erase();
@@ -175,14 +176,18 @@ async function requireRoom(run: Run): Promise<void> {
   const need = await measure(request, disk);
   const space = disk.findSpace();
   const missingBytes = findMissingBytes(need, space, request.keepMs);
-  if (missingBytes > 0) throw new StartError(await describeNoRoom(run, need, space, missingBytes));
+  if (missingBytes > 0) {
+    // Only an attempt shows whether compressed files fit. It may fail, so it deletes nothing first.
+    if (disk.mayCompress && !need.isServerDisk) return;
+    throw new StartError(await describeNoRoom(run, need, space, missingBytes));
+  }
   for (const time of need.listDue(request.keepMs)) {
     await request.watch.pace(0);
     await Deno.remove(time.path, { recursive: true });
   }
 }
 
-async function explainFailure(run: Run, error: unknown): Promise<unknown> {
+async function explainFailure(run: Run, error: unknown, freeAtStart: number): Promise<unknown> {
   const { measure, request, disk, folder: { path } } = run;
   const refusal = (message: string) =>
     new StartError(`no bucket was saved: ${message}`, { cause: error });
@@ -196,7 +201,9 @@ async function explainFailure(run: Run, error: unknown): Promise<unknown> {
   // A quota or another program has left less room than the run needs, whatever the disk reports.
   const need = await measure(request, disk);
   const space = disk.findSpace();
-  const freeBytes = Math.min(space.freeBytes, need.writtenBytes - 1);
+  // Btrfs and ZFS report the space of the removed attempt only after their next commit.
+  const available = disk.mayCompress ? Math.max(space.freeBytes, freeAtStart) : space.freeBytes;
+  const freeBytes = Math.min(available, need.writtenBytes - 1);
   return refusal(await describeNoRoom(run, need, { ...space, freeBytes }));
 }
 

@@ -9,6 +9,7 @@ import {
   type BackupNeed,
   type BackupSpace,
   findLongestKeep,
+  findMissingBytes,
 } from "../../jobs/maintenance/backup_room.ts";
 import type { Config } from "../../server/config/config.ts";
 
@@ -25,6 +26,8 @@ interface Choice {
   readonly need: BackupNeed;
   readonly mayLink: boolean;
   readonly keepMs: number | undefined;
+  /** Whether a later run is expected not to fit. */
+  readonly isTemporary?: boolean;
 }
 
 /** Returns several lines. `missingBytes` is unknown if the disk has filled up during the run. */
@@ -47,30 +50,38 @@ export async function describeNoRoom(
   ].join("\n");
 }
 
+/** Lists first the choice that gives up no file, because a later refusal destroys nothing. */
 async function listChoices(
   { request, disk, measure }: Sizing,
   need: BackupNeed,
   space: BackupSpace,
 ): Promise<Choice[]> {
-  const options = [{ need, mayLink: request.mayLink }];
-  if (need.isServerDisk && !request.mayLink) {
-    const linked = await measure({ ...request, mayLink: true }, disk);
-    if (linked.writtenBytes - linked.relinkedBytes < need.writtenBytes) {
-      options.push({ need: linked, mayLink: true });
-    }
-  }
-  return options.flatMap((option) => {
-    const keep = findLongestKeep(option.need, space, request.keepMs);
-    return keep === undefined ? [] : { ...option, ...keep };
-  });
+  const { keepMs } = request;
+  const listLasting = (need: BackupNeed, mayLink: boolean): Choice[] => {
+    const keep = findLongestKeep(need, space, keepMs);
+    return keep === undefined ? [] : [{ need, mayLink, ...keep }];
+  };
+  const shorter = listLasting(need, request.mayLink);
+  if (!need.isServerDisk || request.mayLink) return shorter;
+  const linked = await measure({ ...request, mayLink: true }, disk);
+  if (linked.writtenBytes - linked.relinkedBytes >= need.writtenBytes) return shorter;
+  const lasting = listLasting(linked, true);
+  if (findMissingBytes(linked, space, keepMs) > 0) return [...shorter, ...lasting];
+  const shorterLinked = lasting.filter((choice) => choice.keepMs !== keepMs);
+  const isTemporary = shorterLinked.length > 0;
+  return [{ need: linked, mayLink: true, keepMs, isTemporary }, ...shorter, ...shorterLinked];
 }
 
-function describeChoice({ request }: Sizing, { need, mayLink, keepMs }: Choice): string {
+function describeChoice({ request }: Sizing, choice: Choice): string {
+  const { need, mayLink, keepMs, isTemporary } = choice;
   const changes: string[] = [];
   if (mayLink !== request.mayLink) {
     changes.push("use hard links, which change when a program edits a file in place");
   }
-  if (keepMs === undefined || keepMs === request.keepMs) return `Or ${changes.join()}:`;
+  if (keepMs === undefined || keepMs === request.keepMs) {
+    const outlook = isTemporary ? ". If the recent changes continue, the job will stop again" : "";
+    return `Or ${changes.join()}${outlook}:`;
+  }
   changes.push(
     keepMs === 0
       ? "keep no deleted or replaced files"

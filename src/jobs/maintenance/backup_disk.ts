@@ -13,6 +13,8 @@ import type { BackupSpace } from "./backup_room.ts";
 const BTRFS = 0x9123683e;
 /** The types of XFS and bcachefs, which have reflinks only if they were formatted that way. */
 const OPTIONAL_REFLINKS: readonly unknown[] = [0x58465342, 0xca451a4e];
+/** The types of Btrfs, ZFS and bcachefs, which can compress files. */
+const COMPRESSING: readonly unknown[] = [BTRFS, 0x2fc12fc1, 0xca451a4e];
 const BLOCK_BYTES = { usual: 4 * KiB, max: 256 * KiB } as const;
 const COMPARISONS_MAX = 10;
 
@@ -21,6 +23,8 @@ export class BackupDisk {
   hasLinks = true;
   /** The unit in which the file system allocates space. */
   blockBytes: number = BLOCK_BYTES.usual;
+  /** Whether files may take less space than their size. */
+  readonly mayCompress: boolean;
   #hasReflinks: boolean;
   readonly #files: Files;
   readonly #folder: string;
@@ -34,7 +38,9 @@ export class BackupDisk {
     this.#folder = `${parentOf(backup)}/.`;
     this.#device = findDevice(this.#folder);
     this.#probePath = `${backup}.zs3-probe`;
-    this.#hasReflinks = findFileSystem(this.#folder)?.type === BTRFS;
+    const type = findFileSystem(this.#folder)?.type;
+    this.#hasReflinks = type === BTRFS;
+    this.mayCompress = COMPRESSING.includes(type);
   }
 
   /** Uses temporary files next to `backup`, whose lock the caller must hold. */

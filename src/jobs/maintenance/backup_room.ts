@@ -35,8 +35,6 @@ export interface BackupNeed {
   readonly releasedBytes: number;
   /** The space that it frees once, because hard links replace its copies. */
   readonly relinkedBytes: number;
-  /** The size of the source's files that changed in the last day, if this is the first backup. */
-  readonly freshBytes: number;
   /** The files that this run moves to `.missing`, at the present time. */
   readonly dropped: DroppedFiles;
   readonly kept: readonly KeptRun[];
@@ -75,7 +73,7 @@ export function findMissingBytes(
 
 /**
  * Returns the longest period up to `keepMs` with which this run fits, and the later ones too if
- * they change as much as the recent ones. Returns undefined if not even `--keep=off` fits.
+ * the recent changes keep recurring. Returns undefined if not even `--keep=off` fits.
  */
 export function findLongestKeep(
   need: BackupNeed,
@@ -117,14 +115,17 @@ function fitsLater(need: BackupNeed, space: BackupSpace, keepMs: number): boolea
   return true;
 }
 
-/** Returns the most that was dropped on one day, now or in the week up to the last kept run. */
-function estimateDailyBytes({ kept, dropped, freshBytes }: BackupNeed): number {
+/**
+ * Returns the most that was dropped on each of two days, now or in the week up to the last kept
+ * run. A single clean-up says nothing about later nights.
+ */
+function estimateDailyBytes({ kept, dropped }: BackupNeed): number {
   const runs = [...kept, dropped];
   const dayOf = ({ timeMs }: DroppedFiles): number =>
     Math.floor((dropped.timeMs - timeMs + SCHEDULE_MARGIN_MS) / DAY_MS);
   const lastDay = Math.min(...kept.map(dayOf).filter((day) => day >= 0));
   const days = Map.groupBy(runs.filter((run) => dayOf(run) < lastDay + RECENT_DAYS), dayOf);
-  return Math.max(freshBytes, ...days.values().map(sumBytes));
+  return [...days.values()].map(sumBytes).sort((a, b) => b - a)[1] ?? 0;
 }
 
 function isSmall(bytes: number, freeBytes: number): boolean {

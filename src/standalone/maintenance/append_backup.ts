@@ -1,4 +1,4 @@
-/** Copies an object whose last bytes are in an `append` entry of the source's journal. */
+/** Backs up the objects that clients append to. */
 
 import { applyAccess } from "../../base/disk/file_access.ts";
 import {
@@ -10,14 +10,25 @@ import {
 import { unlessThrown } from "../../base/errors.ts";
 import { markUnreadable } from "../../jobs/maintenance/backup.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
+import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { objectInfo } from "../../store/rows/object_row.ts";
+import { isAppended } from "../../store/rules/append.ts";
 import type { ObjectSnapshot } from "../catalog/object_snapshot.ts";
 import { findPendingAppend, openAppended } from "../journal/pending_append.ts";
 import type { BackupContext } from "./backup_context.ts";
 
 /**
- * Writes the object to the path `to`, and returns whether it did. Later appends cannot disturb the
- * copy. Without the recorded hash the file has been changed, and must be copied as it is instead.
+ * Returns whether the object has been appended to. A backup never links such a file, because the
+ * server would then have to copy all of it for the next append.
+ */
+export function isAppendedRow(row: ObjectRow | undefined): boolean {
+  return !!row?.etag?.endsWith("-1") && isAppended(objectInfo(row, null));
+}
+
+/**
+ * Writes an object whose last bytes are in an `append` entry of the source's journal to the path
+ * `to`, and returns whether it did. Later appends cannot disturb the copy. Without the recorded
+ * hash the file has been changed, and must be copied as it is instead.
  */
 export async function copyAppended(
   { source, files, placing, watch }: BackupContext,

@@ -8,7 +8,6 @@ import { haveEqualBytes } from "../../base/disk/equal_bytes.ts";
 import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { DAY_MS } from "../../base/quantities.ts";
 import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import type { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
 import { isSameFile } from "../../jobs/maintenance/backup_files.ts";
@@ -18,6 +17,7 @@ import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { sumsPath } from "../files/sums/sum_table.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { VersionFiles } from "../files/version_files.ts";
+import { isAppendedRow } from "./append_backup.ts";
 import type { BackupSides } from "./backup_context.ts";
 import { BackupLosses } from "./backup_losses.ts";
 import { isProtected } from "./kept_files.ts";
@@ -39,7 +39,6 @@ export class StoreNeed {
     sharedBytes: 0,
     releasedBytes: 0,
     relinkedBytes: 0,
-    freshBytes: 0,
   };
   /** The previous backup's files whose content the source still has. */
   readonly #continued = new Map<string, "reused" | "copied">();
@@ -82,7 +81,10 @@ export class StoreNeed {
       folders.add(parentOf(live.path));
       const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, live.key));
       const isUnchanged = copy !== undefined && await this.#isUnchanged(bucket, live, copy);
-      this.#addFile(bucket, live, isUnchanged ? copy : await this.#previous.takeOrphan(live));
+      const equal = isUnchanged ? copy : await this.#previous.takeOrphan(live);
+      if (isAppendedRow(source.view.read.findObject(bucket, live.key))) {
+        this.#addAppended(bucket, live, equal);
+      } else this.#addFile(bucket, live, equal);
       // A file that has only been touched or appended to is not kept.
       if (copy && !isUnchanged && await this.#startsWith(live, copy)) {
         this.#continued.set(copy.path, "copied");
@@ -98,10 +100,10 @@ export class StoreNeed {
 
   /** `copy` is the previous backup's file with the same content. */
   #addFile(bucket: string, { path, stat }: SizedFile, copy: SizedFile | undefined): void {
-    const { mayLink, previous } = this.#sides;
+    const { mayLink } = this.#sides;
     const disk = this.#disk;
     const isReused = copy !== undefined && disk.hasLinks &&
-      this.#previous.mayReuse(copy.stat, stat);
+      this.#previous.mayReuse(copy.stat, stat, mayLink);
     if (copy !== undefined) this.#continued.set(copy.path, isReused ? "reused" : "copied");
     const canLink = (): boolean => mayLink && disk.canLink(bucket, path, stat);
     if (isReused) {
@@ -114,7 +116,21 @@ export class StoreNeed {
     const isShared = disk.canClone(path, stat) || canLink();
     if (!isShared) this.#totals.writtenBytes += bytes;
     else if (copy === undefined) this.#totals.sharedBytes += bytes;
-    if (!previous && stat.mtimeMs > this.#nowMs - DAY_MS) this.#totals.freshBytes += bytes;
+  }
+
+  /**
+   * Counts a whole copy even where a reflink is possible, because another append may be pending by
+   * the time the object is copied. See `copyAppended`.
+   */
+  #addAppended(
+    bucket: string,
+    { key, stat }: SizedFile & { readonly key: string },
+    copy: SizedFile | undefined,
+  ): void {
+    const isReused = copy !== undefined && this.#disk.hasLinks && !isSameFile(copy.stat, stat) &&
+      this.#sides.source.view.read.findJournal(bucket, key) === undefined;
+    if (copy !== undefined) this.#continued.set(copy.path, isReused ? "reused" : "copied");
+    if (!isReused) this.#totals.writtenBytes += this.#disk.roundUp(stat.size);
   }
 
   async #isUnchanged(

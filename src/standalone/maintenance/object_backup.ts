@@ -21,7 +21,7 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { findBackedUpTarget } from "../objects/file_facts.ts";
-import { copyAppended } from "./append_backup.ts";
+import { copyAppended, isAppendedRow } from "./append_backup.ts";
 import { type BackupContext, isPending } from "./backup_context.ts";
 import { makeParents } from "./kept_files.ts";
 import type { PreviousBackup, SizedFile } from "./previous_backup.ts";
@@ -111,7 +111,7 @@ export class ObjectBackup {
     }
     if (found === undefined) return this.#explainAbsence(attempt);
     const outcome = await this.#copyFile(attempt, found, readMs);
-    if (outcome !== "retry") await this.#share(`${bucket}/${key}`, to, found);
+    if (outcome !== "retry" && this.#mayLink(row)) await this.#share(`${bucket}/${key}`, to, found);
     return outcome;
   }
 
@@ -141,7 +141,7 @@ export class ObjectBackup {
             continue;
           }
           const mayLink = copy
-            ? this.#previous.mayReuse(copy.stat, live?.stat)
+            ? this.#previous.mayReuse(copy.stat, live?.stat, this.#context.mayLink)
             : this.#context.mayLink;
           if (!await placing.place(found.path, name, row.mtime, { mayLink })) return false;
           if (live) await this.#share(`${bucket}/${key} (version ${id})`, name, live);
@@ -154,6 +154,11 @@ export class ObjectBackup {
       this.#context.write.putVersion({ ...row, mtime }, parts);
     }
     return true;
+  }
+
+  /** Returns whether the backup may have a hard link to the server's file of a current version. */
+  #mayLink(row: ObjectRow | undefined): boolean {
+    return this.#context.mayLink && !isAppendedRow(row);
   }
 
   /**
@@ -194,7 +199,7 @@ export class ObjectBackup {
     { body, entry, to, isCatalogUnchanged }: Attempt,
     row: ObjectRow,
   ): Promise<boolean> {
-    const { source, files, placing, mayLink } = this.#context;
+    const { source, files, placing } = this.#context;
     if (body !== undefined) {
       await placing.write(body, to, row.mtime);
       return true;
@@ -202,9 +207,10 @@ export class ObjectBackup {
     if (typeof entry?.temp !== "string") return false;
     const from = source.tree.temps.path(entry.temp);
     const stat = unlessUnreadable(() => files.stat(from));
+    const mayLink = this.#mayLink(row);
     const options = { mayLink, size: row.size, isExpected: isCatalogUnchanged };
     if (!await placing.place(from, to, row.mtime, options)) return false;
-    if (stat) await this.#share(`${row.bucket}/${row.key}`, to, { path: from, stat });
+    if (stat && mayLink) await this.#share(`${row.bucket}/${row.key}`, to, { path: from, stat });
     return true;
   }
 
@@ -240,7 +246,7 @@ export class ObjectBackup {
   /** Links the previous backup's file of the same version, and returns whether it did. */
   async #reuse(row: ObjectRow, to: string, live: FileStat | undefined): Promise<boolean> {
     const copy = this.#previous.findCurrent(row);
-    return copy !== undefined && this.#previous.mayReuse(copy.stat, live) &&
+    return copy !== undefined && this.#previous.mayReuse(copy.stat, live, this.#mayLink(row)) &&
       await this.#context.placing.place(copy.path, to, row.mtime, { mayLink: true });
   }
 
@@ -276,7 +282,7 @@ export class ObjectBackup {
       return mayHaveGrown && now.size > size && isSameFile(now, found.stat);
     };
     const copy = await this.#findEqualCopy(attempt, found);
-    const mayLink = copy !== undefined || this.#context.mayLink;
+    const mayLink = copy !== undefined || this.#mayLink(attempt.row);
     const options = { mayLink, size, isExpected, mayGrow: attempt.mayGrow };
     return await placing.place(copy ?? found.path, attempt.to, mtimeMs, options);
   }

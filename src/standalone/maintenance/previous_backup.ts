@@ -193,8 +193,8 @@ export class PreviousBackup {
   }
 
   /** Returns whether the new backup may link `copy`, which may be a hard link to `live`. */
-  mayReuse(copy: FileStat, live: FileStat | undefined): boolean {
-    return this.#context.mayLink || !isSameFile(copy, live);
+  mayReuse(copy: FileStat, live: FileStat | undefined, mayLink: boolean): boolean {
+    return mayLink || !isSameFile(copy, live);
   }
 
   #isWorseInPrevious(info: ObjectInfo): boolean {

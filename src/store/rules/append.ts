@@ -89,8 +89,9 @@ export function extendObject<Blob>(
 }
 
 /** Returns whether the object's last change was an append, as `extendObject` records it. */
-export function isAppended({ etag, partCount, meta }: api.ObjectInfo): boolean {
-  return partCount === undefined && meta.encryption === undefined && etag.endsWith("-1");
+export function isAppended({ etag, meta }: api.ObjectInfo): boolean {
+  // The suffix alone would also match the placeholder ETag of a file that was added by hand.
+  return meta.contentHash !== undefined && etag === `${meta.contentHash}-1`;
 }
 
 /** Returns the refusal of an append. A request without the offset would overwrite the object. */

@@ -3,6 +3,7 @@
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { existsSync, globSync, readdirSync, readFileSync, statfsSync } from "node:fs";
 import { DENO_FLAGS } from "../../../scripts/build/compile.ts";
 import { diskFiles } from "../../../src/base/disk/files.ts";
@@ -12,7 +13,12 @@ import { StartError } from "../../../src/base/start_error.ts";
 import { stampOf, timeOfStamp } from "../../../src/standalone/maintenance/kept_folder.ts";
 import { findTool } from "../../support/clients/tools.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
-import { type DiskKind, isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
+import {
+  BTRFS_MIB_MIN,
+  type DiskKind,
+  isMountable,
+  SmallDisk,
+} from "../../support/disks/small_disk.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { scriptOptions } from "../../support/programs/child.ts";
 import { MAIN } from "../../support/programs/program.ts";
@@ -22,17 +28,25 @@ import { TempDir } from "../../support/temp_dir.ts";
 const NEEDS = {
   tmpfs: { ignore: !await isMountable("tmpfs") },
   exfat: { ignore: !await isMountable("exfat") },
+  btrfs: { ignore: !await isMountable("btrfs") },
 };
+const SERVER_DISKS = { "the server's disk": "tmpfs", "the server's btrfs": "btrfs" } as const;
 const NIGHTS = 10;
 const LAST_YEAR = new Date(Date.now() - 365 * DAY_MS);
 
 type World = Awaited<ReturnType<typeof open>>;
 
 /** Makes a stopped server with the served folder `photos` and the bucket `dumps`. */
-async function open(place: "the server's disk" | DiskKind, diskMiB: number, flags: string[] = []) {
+async function open(
+  place: keyof typeof SERVER_DISKS | DiskKind,
+  diskMiB: number,
+  flags: string[] = [],
+) {
   await using stack = new AsyncDisposableStack();
-  const isServerDisk = place === "the server's disk";
-  const { path: disk } = stack.use(await SmallDisk.mount(isServerDisk ? "tmpfs" : place, diskMiB));
+  const isServerDisk = place === "the server's disk" || place === "the server's btrfs";
+  const kind = isServerDisk ? SERVER_DISKS[place] : place;
+  const options = place === "btrfs" ? ["compress=zstd"] : [];
+  const { path: disk } = stack.use(await SmallDisk.mount(kind, diskMiB, ...options));
   const root = isServerDisk ? disk : stack.use(await TempDir.make()).path;
   const folders = { photos: `${root}/photos`, dumps: `${root}/data/dumps` };
   const to = `${disk}/backup`;
@@ -180,29 +194,121 @@ Deno.test("a build folder that is cleaned daily keeps its flags", NEEDS.tmpfs, a
   await follow(it, listCommands(message)[0], build);
 });
 
-for (const [percent, advice] of [[60, "--link --keep=2d"], [92, "--link"]] as const) {
+for (const percent of [60, 92]) {
   Deno.test(`a backup on a server's disk that is ${percent}% full`, NEEDS.tmpfs, async () => {
     await using it = await open("the server's disk", 32);
-    const change = () => it.write("dumps", "dump", percent === 60 ? 1.5 : 0.05);
+    const change = () => it.write("dumps", "dump", percent === 60 ? 0.5 : 0.05);
     change();
     for (let n = 0; it.freePercent() > 100 - percent; n++) {
       it.write("photos", `${n}.jpg`, 0.25, LAST_YEAR);
     }
     const message = await it.refuse();
     assertMatch(message, /needs \d+\.\d MB more for this backup, including a tenth of the disk/);
-    assertEquals(listAdvice(message), [advice]);
+    assertEquals(listAdvice(message), ["--link"]);
     await follow(it, listCommands(message)[0], change);
     assert(it.freePercent() > (percent === 60 ? 10 : 4), `${it.freePercent()}% is free`);
   });
 }
 
-for (const [index, choice] of ["a shorter --keep", "--link"].entries()) {
+Deno.test("a first upload is not taken for the daily change", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 32);
+  for (const key of "abcdef") it.write("photos", key, 3);
+  const message = await it.refuse();
+  assertEquals(listAdvice(message), ["--link"]);
+  await follow(it, listCommands(message)[0], () => {}, 0);
+  for (const key of "abcd") Deno.removeSync(`${it.folders.photos}/${key}`);
+  await it.backUp();
+  assertEquals(it.kept().length, 4);
+});
+
+Deno.test("one deletion is not taken for the daily change", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 32);
+  for (const key of "abcdef") it.write("photos", key, 3, LAST_YEAR);
+  const usual = it.job;
+  await follow(it, [...usual, "--link"], () => {}, 0);
+  Deno.removeSync(`${it.folders.photos}/a`);
+  await it.backUp();
+  it.job = usual;
+  const message = await it.refuse();
+  assertEquals(listAdvice(message), ["--link"]);
+  await follow(it, listCommands(message)[0], () => {}, 1);
+  assertEquals(it.kept().length, 1);
+});
+
+Deno.test("--link alone comes first, even if it will not last", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 24);
+  it.write("photos", "film", 4, LAST_YEAR);
+  const message = await runUntilFull(it, () => it.write("dumps", "dump", 2));
+  assertEquals(listAdvice(message)[0], "--link");
+  assertMatch(message, /the job will stop again:\n.*--link\n/);
+  const kept = it.kept().length;
+  await follow(it, listCommands(message)[0], () => {}, 0);
+  assertEquals(it.kept().length, kept + 1);
+});
+
+/** Uploads a log to a running server, and returns a function that appends one byte to it. */
+async function startLog(server: Awaited<ReturnType<World["start"]>>, sizeMiB: number) {
+  let size = sizeMiB * MiB;
+  await server.must("PUT", "/dumps/log", new Uint8Array(size).fill(1));
+  return () => server.must("PUT", "/dumps/log", "x", { "x-amz-write-offset-bytes": `${size++}` });
+}
+
+for (const [place, kind] of Object.entries(SERVER_DISKS)) {
+  Deno.test(`an appended log counts as a copy on ${place}`, NEEDS[kind], async () => {
+    const diskMiB = kind === "btrfs" ? BTRFS_MIB_MIN : 32;
+    await using it = await open(place as keyof typeof SERVER_DISKS, diskMiB, ["--link"]);
+    await using server = await it.start();
+    const append = await startLog(
+      server,
+      Math.round(0.6 * diskFiles.space(it.disk).freeBytes / MiB),
+    );
+    execFileSync("sync", ["-f", it.disk]); // Btrfs reports new files only after a commit.
+    await append();
+    assertMatch(await it.refuse(), /needs \d+\.\d MB more for this backup, including a tenth/);
+    await append();
+  });
+}
+
+Deno.test("an append after a backup with --link needs no room", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 32, ["--link"]);
+  {
+    await using server = await it.start();
+    await (await startLog(server, 8))();
+  }
+  await follow(it, it.job, () => {}, 1);
+  const { freeBytes } = diskFiles.space(it.disk);
+  Deno.writeFileSync(`${it.disk}/film`, new Uint8Array(freeBytes - 6 * MiB));
+  await using server = await it.start();
+  await server.must("PUT", "/dumps/log", "y", { "x-amz-write-offset-bytes": `${8 * MiB + 1}` });
+  assertEquals(Deno.statSync(`${it.to}/dumps/log`).size, 8 * MiB + 1);
+});
+
+Deno.test("a disk that compresses is attempted, and loses nothing", NEEDS.btrfs, async () => {
+  await using it = await open("btrfs", BTRFS_MIB_MIN);
+  const { freeBytes } = diskFiles.space(it.disk);
+  it.write("dumps", "log", freeBytes / MiB + 1);
+  Deno.writeFileSync(`${it.folders.photos}/deleted`, randomBytes(12 * MiB));
+  await it.backUp();
+  Deno.removeSync(`${it.folders.photos}/deleted`);
+  await it.backUp();
+  execFileSync("sync", ["-f", it.disk]);
+  Deno.writeFileSync(`${it.folders.photos}/film`, randomBytes(freeBytes - 6 * MiB));
+  assertMatch(await it.refuse(), /gives up 1 file of 12\.6 MB in photos/);
+  Deno.writeFileSync(`${it.folders.photos}/film`, randomBytes(8 * MiB), { append: true });
+  it.job.push("--keep=off");
+  assertMatch(await it.refuse(), /is full, and this backup needs .*\nThe earlier backup is intact/);
+  assertEquals(it.kept().length, 1);
+  Deno.removeSync(`${it.folders.photos}/film`);
+  await it.backUp();
+});
+
+for (const [index, choice] of [[-2, "a shorter --keep"], [-1, "--link"]] as const) {
   Deno.test(`a dump on the server's disk continues with ${choice}`, NEEDS.tmpfs, async () => {
     await using it = await open("the server's disk", 24);
     const dump = () => it.write("dumps", "dump", 2);
     const message = await runUntilFull(it, dump);
     assert(it.freePercent() >= 10, `${it.freePercent()}% is free`);
-    await follow(it, listCommands(message)[index], dump);
+    await follow(it, listCommands(message).at(index), dump);
   });
 }
 

@@ -48,7 +48,6 @@ export async function measureContent(
     releasedBytes,
     relinkedBytes: 0,
     sharedBytes: 0,
-    freshBytes: 0,
     dropped: { timeMs: Date.now(), bytes: 0, buckets: new Map() },
     kept: [],
     listDue: () => [],
