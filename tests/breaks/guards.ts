@@ -78,7 +78,7 @@ export const GUARDS: readonly Break[] = [
   {
     name: "the hard links of an earlier backup stay links",
     file: "standalone/maintenance/previous_backup.ts",
-    change: ["this.#context.mayLink || !isSameFile(copy, live)", "true"],
+    change: ["mayLink || !isSameFile(copy, live)", "true"],
     caughtBy: ["e2e/restores/same_disk_backup.test.ts", "become copies"],
   },
 ];
