@@ -68,7 +68,9 @@ export function findMissingBytes(
   // A link is free, but a new file that is linked while its predecessor is kept is a copy's worth.
   const pinnedBytes = Math.min(sharedBytes, sumBytes([...kept, dropped]) - expiredBytes);
   if (!need.isServerDisk || isSmall(addedBytes + pinnedBytes, freeBytes)) return missingAtPeak;
-  return Math.max(missingAtPeak, totalBytes * SPARED_SHARE + addedBytes - freeBytes);
+  // Replacing a linked file frees nothing, so the server needs room to repeat this run's changes.
+  const takenBytes = addedBytes + Math.min(pinnedBytes, dropped.bytes);
+  return Math.max(missingAtPeak, totalBytes * SPARED_SHARE + takenBytes - freeBytes);
 }
 
 /**

@@ -246,6 +246,12 @@ Deno.test("--link alone comes first, even if it will not last", NEEDS.tmpfs, asy
   assertEquals(it.kept().length, kept + 1);
 });
 
+Deno.test("links are not offered if they would stop the next dump", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 24);
+  const dump = () => [..."abcd"].forEach((key) => it.write("dumps", key, 2.2));
+  await follow(it, listCommands(await runUntilFull(it, dump))[0], dump, 2);
+});
+
 /** Uploads a log to a running server, and returns a function that appends one byte to it. */
 async function startLog(server: Awaited<ReturnType<World["start"]>>, sizeMiB: number) {
   let size = sizeMiB * MiB;
