@@ -115,7 +115,7 @@ Deno.test("a recovery ends with everything back", async (t) => {
     ];
     const lines: string[] = [];
     await resumeChanges(changes, undefined, (line) => lines.push(line));
-    assertMatch(lines.join("\n"), /accept music\nwarning: .* of photos/);
+    assertMatch(lines.join("\n"), /accept music --only=mass-change\nwarning: .* of photos/);
     assertNotMatch(lines.join("\n"), /accept photos/);
   });
 });
