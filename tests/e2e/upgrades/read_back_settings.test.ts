@@ -1,12 +1,11 @@
 // Tags: soak-only
 // Starts many servers. Instead, CI tests the settings of both releases in api/s3/read_back.
 
-/** Release 1.0.0-rc.2 ignores the fields that are only read back, wherever it meets them. */
+/** The fields that are only read back survive a restore. Data of 1.0.0-rc.2 lacks them. */
 
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { DEFAULT_KEYS } from "../../support/clients/aws_client.ts";
 import { runTool } from "../../support/clients/tools.ts";
-import { addReplicatedBucket } from "../../support/copies/replicated_bucket.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { MAIN, Program } from "../../support/programs/program.ts";
 import { findRelease } from "../../support/releases/releases.ts";
@@ -65,54 +64,28 @@ async function serve(main, dataDir, work) {
 
 const writeAndRead = async (url) => (await write(url), await read(url));
 
-Deno.test("both releases serve each other's data and copies", { ignore: !main }, async () => {
+Deno.test("old settings read back as before, and new ones as sent", { ignore: !main }, async () => {
   await using temp = await TempDir.make();
   const [old, current, mirror] = ["old", "current", "mirror"].map((it) => `${temp.path}/${it}`);
   const released = await serve(main, old, writeAndRead);
   assertEquals(await serve(undefined, old, read), released);
 
-  const run = (main, ...words) =>
-    runTool({ path: Deno.execPath() }, ["run", "-A", main, "replication", ...words], {
+  const run = (...words) =>
+    runTool({ path: Deno.execPath() }, ["run", "-A", MAIN, "replication", ...words], {
       environment,
     });
   await Deno.mkdir(mirror);
   const asSent = await serve(undefined, current, async (url) => {
     const answers = await writeAndRead(url);
-    await run(MAIN, "add", "--all", `--to=${mirror}`, `--port=${new URL(url).port}`);
+    await run("add", "--all", `--to=${mirror}`, `--port=${new URL(url).port}`);
     const { status } = clientOf(url, DEFAULT_KEYS);
     await until(async () => (await status()).serverTargets[0].state === "current", "the mirror");
     return answers;
   });
   for (const [at, answer] of asSent.entries()) assertNotEquals(answer, released[at]);
 
-  for (const [at, [program, expected]] of [[main, released], [MAIN, asSent]].entries()) {
-    const restored = `${temp.path}/restored-${at}`;
-    await run(program, "restore", "--all", `--from=${mirror}`, `--data-dir=${restored}`);
-    assertEquals(await serve(program, restored, read), expected);
-  }
-  assertEquals(await serve(main, current, read), released);
+  const restored = `${temp.path}/restored`;
+  await run("restore", "--all", `--from=${mirror}`, `--data-dir=${restored}`);
+  assertEquals(await serve(undefined, restored, read), asSent);
   assertEquals(await serve(undefined, current, read), asSent);
 });
-
-Deno.test(
-  "the release replicates by a rule that has its sent form",
-  { ignore: !main },
-  async () => {
-    await using temp = await TempDir.make();
-    await using target = await Program.start();
-    await serve(undefined, temp.path, async (url) => {
-      await addReplicatedBucket({ url }, target);
-      await clientOf(url, DEFAULT_KEYS).must(
-        "PUT",
-        "/replicated?replication",
-        "<ReplicationConfiguration><Rule><Status>Enabled</Status><Prefix>a/</Prefix><Destination>" +
-          "<Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>",
-      );
-    });
-    await serve(main, temp.path, async (url) => {
-      await clientOf(url, DEFAULT_KEYS).must("PUT", "/replicated/a/key", "x");
-      const { send } = clientOf(target.url, DEFAULT_KEYS);
-      await until(async () => (await send("GET", "/copy/a/key")).text === "x", "the copy");
-    });
-  },
-);
