@@ -1,5 +1,6 @@
 /** Tests the replication job with a target that is a directory. */
 
+import { globSync } from "node:fs";
 import {
   assert,
   assertEquals,
@@ -301,7 +302,6 @@ Deno.test("a mirror whose worker is blocked is down, and resumes when the call r
   const mark = `${it.path}/.index/mirror.json`;
   const pipe = `${it.root}/pipe`;
   await runTool(findTool("mkfifo"), [pipe]);
-  await Deno.link(mark, `${it.root}/mark`);
   await Deno.link(pipe, `${it.root}/blocker`);
   limits.hangingMs = 500;
   await Deno.rename(`${it.root}/blocker`, mark);
@@ -309,6 +309,10 @@ Deno.test("a mirror whose worker is blocked is down, and resumes when the call r
   await it.awaitReport(({ state, reason }) => state === "down" && /not responded/.test(reason));
   await until(() => it.job().sites.listDiskProblems()[0]?.kind === "disk-hanging", "the problem");
   limits.hangingMs = WORKER.hangingMs;
+  // A saved mark could be stale, because an idle mirror advances its serial when it closes.
+  const [grant] = globSync(`${it.dataDir}/.index/mirror-*.json`);
+  const { id, serial } = JSON.parse(await Deno.readTextFile(grant));
+  await Deno.writeTextFile(`${it.root}/mark`, JSON.stringify({ id, serial }));
   await Deno.rename(`${it.root}/mark`, mark);
   await until(async () => {
     Deno.openSync(pipe, { read: true, write: true }).close();
