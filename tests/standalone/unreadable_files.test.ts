@@ -83,11 +83,7 @@ Deno.test("unreadable and unsupported entries", { ignore: !canRunUnprivileged() 
   await t.step("backup copies the rest", async () => {
     const to = `${temp.path}/backup`;
     const { code, text } = await run("backup", flag, `--to=${to}`);
-    // A hard link copies a file without reading it.
-    for (const name of NAMED) {
-      const isCopied = /secret|recorded/.test(name) && Deno.statSync(`${to}/${name}`).isFile;
-      if (!isCopied) assertStringIncludes(text, `${name}: not copied`);
-    }
+    for (const name of NAMED) assertStringIncludes(text, `${name}: not copied`);
     assertEquals([code, Deno.readTextFileSync(`${to}/${BUCKET}/z`)], [1, "z"]);
   });
 
