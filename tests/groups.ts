@@ -43,8 +43,8 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ),
   // No break depends on these long files.
   simulations: [
-    "faults/replication_year",
-    "e2e/replication/replication_cost",
+    "copies/setting_up/replication_year",
+    "copies/setting_up/replication_cost",
     "sim/mutations",
     "sim/version_races",
   ],

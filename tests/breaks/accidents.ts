@@ -3,7 +3,7 @@
 import type { Break } from "./breaks.ts";
 
 const IDENTITY = "standalone/folder_identity.test.ts";
-const BACKUP = "e2e/restores/backup_losses.test.ts";
+const BACKUP = "copies/setting_up/backup_losses.test.ts";
 
 export const ACCIDENTS: readonly Break[] = [
   {

@@ -285,7 +285,7 @@ export const DELETIONS: readonly Break[] = [
     file: "cli/commands/backup_directory.ts",
     change: ["if (await isUnusedBackup(path)) return", "return"],
     caughtBy: [
-      "e2e/restores/backup.test.ts",
+      "copies/setting_up/backup.test.ts",
       "backup replaces an unused backup, but not a used backup or other files",
     ],
   },
@@ -301,14 +301,14 @@ export const DELETIONS: readonly Break[] = [
     name: "a backup expires files that are not due",
     file: "cli/commands/backup_command.ts",
     change: ["of need.listDue(request.keepMs)", "of need.kept"],
-    caughtBy: ["e2e/restores/kept_files.test.ts", "--keep sets how long"],
+    caughtBy: ["copies/setting_up/kept_files.test.ts", "--keep sets how long"],
   },
   {
     row: "A backup's copy of a linked file",
     name: "a link to a damaged file replaces its intact copy",
     file: "standalone/maintenance/object_backup.ts",
     change: ["!isEqual || ", ""],
-    caughtBy: ["e2e/restores/same_disk_backup.test.ts", "the only intact one"],
+    caughtBy: ["copies/setting_up/same_disk_backup.test.ts", "the only intact one"],
   },
   {
     row: "A database's write-ahead log",
@@ -366,7 +366,7 @@ export const DELETIONS: readonly Break[] = [
     file: "jobs/quotas/recorder.ts",
     change: ["if (findBytes() > sumBytes(unsent)) return false;", ""],
     caughtBy: [
-      "e2e/replication/drop_unsent.test.ts",
+      "copies/setting_up/drop_unsent.test.ts",
       "a recorder spares locked files and the file in flight, and drops none in vain",
     ],
   },
@@ -376,7 +376,7 @@ export const DELETIONS: readonly Break[] = [
     file: "store/rules/replication_queue.ts",
     change: [" || cause.isUnsent", ""],
     caughtBy: [
-      "e2e/replication/drop_unsent.test.ts",
+      "copies/setting_up/drop_unsent.test.ts",
       "a dropped file keeps its earlier copy, even if deletions are replicated",
     ],
   },
@@ -476,7 +476,7 @@ export const DELETIONS: readonly Break[] = [
     file: "cli/import/server_import.ts",
     change: [" || copy.createdMs === original?.createdMs", ""],
     caughtBy: [
-      "e2e/remote/running_import.test.ts",
+      "copies/import/running_import.test.ts",
       "a running server is imported, and the last pass copies what has changed",
     ],
   },
@@ -486,7 +486,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/sync/key_copier.ts",
     change: ["isGone = isFollowed && isLost", "isGone = isLost"],
     caughtBy: [
-      "copies/replication/key_copier.test.ts",
+      "copies/setting_up/key_copier.test.ts",
       "a target without a past follows a deletion, but not the loss of a file",
     ],
   },
@@ -496,7 +496,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/mirror/mirror_key.ts",
     change: [" || !(isSpare || isDeleted(copy))", ""],
     caughtBy: [
-      "copies/replication/mirror_order.test.ts",
+      "copies/setting_up/mirror_order.test.ts",
       "a mirror drops an absent version only if a deletion names it",
     ],
   },
@@ -506,7 +506,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/format/history_writer.ts",
     change: ["old.filter((it) => !isDeleted(it))", "[]"],
     caughtBy: [
-      "copies/replication/history_order.test.ts",
+      "copies/setting_up/history_order.test.ts",
       "a history keeps an absent version that no deletion names",
     ],
   },
@@ -515,14 +515,20 @@ export const DELETIONS: readonly Break[] = [
     name: "an eviction deletes the copy on a bucket's target",
     file: "store/rules/replication_queue.ts",
     change: [" && !isExpiry", ""],
-    caughtBy: ["e2e/replication/copied_deletions.test.ts", "an evicted object stays on the target"],
+    caughtBy: [
+      "copies/setting_up/copied_deletions.test.ts",
+      "an evicted object stays on the target",
+    ],
   },
   {
     row: "An extra copy",
     name: "verify deletes the copy of an evicted object",
     file: "copies/replication/verify/verify_batch.ts",
     change: ["if (!holdsVersions(target)) return", "if (false) return"],
-    caughtBy: ["e2e/replication/copied_deletions.test.ts", "an evicted object stays on the target"],
+    caughtBy: [
+      "copies/setting_up/copied_deletions.test.ts",
+      "an evicted object stays on the target",
+    ],
   },
   {
     row: "An extra copy",
@@ -530,7 +536,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/verify/verify_batch.ts",
     change: [" && objections.every(({ isDoubt }) => isDoubt && isConfirmed)", ""],
     caughtBy: [
-      "e2e/replication/replication_command_guards.test.ts",
+      "copies/setting_up/replication_command_guards.test.ts",
       "--delete-extra waits for the answer to a mass change",
     ],
   },
@@ -540,7 +546,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/erase/erase_past.ts",
     change: [".filter((info) => !ids.has(stateIdOf(info)))", ""],
     caughtBy: [
-      "e2e/replication/erase_past.test.ts",
+      "copies/setting_up/erase_past.test.ts",
       "erase empties the past of a folder, with versions",
     ],
   },
@@ -550,7 +556,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/remote/erase_versions.ts",
     change: ["!isMarker && !isLatest", "!isMarker"],
     caughtBy: [
-      "e2e/replication/erase_past.test.ts",
+      "copies/setting_up/erase_past.test.ts",
       "erase empties the past of a folder, with versions",
     ],
   },
@@ -560,7 +566,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/sync/abandoned_uploads.ts",
     change: ['if (use !== "unused") return use === "used";', ""],
     caughtBy: [
-      "copies/replication/history_order.test.ts",
+      "copies/setting_up/history_order.test.ts",
       "the chunks of an interrupted upload stay if a history names them",
     ],
   },
@@ -570,7 +576,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/mirror/mirror_key.ts",
     change: ["!await areIntact(source, [gap, ...following])", "false"],
     caughtBy: [
-      "copies/replication/mirror_order.test.ts",
+      "copies/setting_up/mirror_order.test.ts",
       "a mirror keeps its copy of a later version whose original is damaged",
     ],
   },
@@ -583,7 +589,7 @@ export const DELETIONS: readonly Break[] = [
       "return await past.remove() ?? await mirror.deleteBucket(found,",
     ],
     caughtBy: [
-      "e2e/replication/replication_mirror.test.ts",
+      "copies/setting_up/replication_mirror.test.ts",
       "a deleted bucket leaves the mirror, unless the mirror has its only copy",
     ],
   },
@@ -593,7 +599,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/past/past_keeper.ts",
     change: ["if (!kept.has(id)) await storage.discard", "await storage.discard"],
     caughtBy: [
-      "copies/replication/history_order.test.ts",
+      "copies/setting_up/history_order.test.ts",
       "a record of the past forgets content only after that is deleted",
     ],
   },
@@ -603,7 +609,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/upkeep/deleted_buckets.ts",
     change: ["mayDelete && await confirm(key)", "mayDelete"],
     caughtBy: [
-      "faults/replication_expiry.test.ts",
+      "copies/setting_up/replication_expiry.test.ts",
       "a bucket that was deleted while its copy kept no past expires after an answer",
     ],
   },

@@ -314,7 +314,7 @@ export const FSYNCS: readonly Break[] = [
     file: "copies/replication/mirror/mirror_directory.ts",
     change: ["await diskFiles.sync(`${path}/.index`)", ""],
     caughtBy: [
-      "copies/replication/mirror_directory.test.ts",
+      "copies/setting_up/mirror_directory.test.ts",
       "a mirror is probed while it opens and closes, but not while it is idle",
     ],
   },

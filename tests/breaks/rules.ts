@@ -133,7 +133,7 @@ export const RULES: readonly Break[] = [
       'if (update !== undefined) return versionIdOf(update) === currentId ? "update" : undefined;',
       "if (update !== undefined) return undefined;",
     ],
-    caughtBy: ["e2e/replication/replication_job.test.ts", "the replication job"],
+    caughtBy: ["copies/setting_up/replication_job.test.ts", "the replication job"],
   },
   {
     name: "an object may expire although its target has lost the copy",
@@ -142,20 +142,20 @@ export const RULES: readonly Break[] = [
       'if (copy.kind === "verified") return undefined;',
       'if (copy.kind !== "uncopyable") return undefined;',
     ],
-    caughtBy: ["e2e/replication/replication_retention.test.ts", "retention until replication"],
+    caughtBy: ["copies/setting_up/replication_retention.test.ts", "retention until replication"],
   },
   {
     name: "a copy with other metadata counts as current",
     file: "copies/remote/find_change.ts",
     change: ["return name && `the header ${name} differs`;", "return undefined;"],
-    caughtBy: ["e2e/replication/replication_verify.test.ts", "verifying a copy"],
+    caughtBy: ["copies/checking/replication_verify.test.ts", "verifying a copy"],
   },
   {
     name: "the past keeps only the last state of a busy hour",
     file: "copies/replication/past/key_past.ts",
     change: ["LAST_STATES_KEPT = 3", "LAST_STATES_KEPT = 1"],
     caughtBy: [
-      "copies/replication/past_clock.test.ts",
+      "copies/setting_up/past_clock.test.ts",
       "no series of stops and wrong clocks reorders the past or expires it early",
     ],
   },
@@ -164,7 +164,7 @@ export const RULES: readonly Break[] = [
     file: "copies/replication/past/key_past.ts",
     change: ["if (atMs >= untilMs) return notKept(untilMs - 1);", ""],
     caughtBy: [
-      "copies/replication/past.test.ts",
+      "copies/setting_up/past.test.ts",
       "a key's past has every full hour and day, is bounded, and expires",
     ],
   },
@@ -173,7 +173,7 @@ export const RULES: readonly Break[] = [
     file: "copies/replication/past/retention.ts",
     change: ["&& untilMs > expiredMs;", "&& states[index].fromMs > expiredMs;"],
     caughtBy: [
-      "copies/replication/past.test.ts",
+      "copies/setting_up/past.test.ts",
       "a state expires by the time at which it ended, however old its content is",
     ],
   },
@@ -184,7 +184,7 @@ export const RULES: readonly Break[] = [
       'if (wanted.knownMs === undefined) return { action: "remove"',
       'if (true) return { action: "remove"',
     ],
-    caughtBy: ["copies/restore/plan_step.test.ts", "the planner follows its table"],
+    caughtBy: ["copies/restoring/plan_step.test.ts", "the planner follows its table"],
   },
   {
     name: "a restore replaces content that exists nowhere else without saving it",
@@ -193,13 +193,13 @@ export const RULES: readonly Break[] = [
       '{ action: "write", saves: isUnique(present), acl',
       '{ action: "write", saves: false, acl',
     ],
-    caughtBy: ["copies/restore/plan_step.test.ts", "the planner follows its table"],
+    caughtBy: ["copies/restoring/plan_step.test.ts", "the planner follows its table"],
   },
   {
     name: "a restore of all buckets replaces a newer object",
     file: "copies/restore/plan/plan_step.ts",
     change: ["if (isNewer && !present.isMarker) {", "if (false) {"],
-    caughtBy: ["copies/restore/plan_step.test.ts", "the planner follows its table"],
+    caughtBy: ["copies/restoring/plan_step.test.ts", "the planner follows its table"],
   },
   {
     name: "a disabled lifecycle rule expires objects",
@@ -250,19 +250,19 @@ export const RULES: readonly Break[] = [
     name: "a user's restore --delete considers links that the user may not read",
     file: "copies/restore/restored_tree.ts",
     change: [" || await admits?.(key) === false", ""],
-    caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
+    caughtBy: ["copies/restoring/restore_jobs.test.ts", "only the later links"],
   },
   {
     name: "a user's restore --delete removes links that the user may only list",
     file: "api/admin/past_access.ts",
     change: ["await mayList(key) && await mayGet(key)", "await mayList(key)"],
-    caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
+    caughtBy: ["copies/restoring/restore_jobs.test.ts", "only the later links"],
   },
   {
     name: "a user's restore --delete removes links that the user may not delete",
     file: "server/recovery/user_limits.ts",
     change: ["if (await access.mayRemove(entry.key))", "if (true)"],
-    caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
+    caughtBy: ["copies/restoring/restore_jobs.test.ts", "only the later links"],
   },
   {
     name: "a peer's message takes over the whole buffer of a chunk that is only a view",

@@ -1,5 +1,5 @@
 // Tags: soak-only
-// This file starts a real Ceph. Instead, CI runs a mock of Ceph in e2e/remote/providers.
+// This file starts a real Ceph. Instead, CI runs a mock of Ceph in copies/providers/providers.
 
 /** Copies a server to a real Ceph, and restores it from there. */
 

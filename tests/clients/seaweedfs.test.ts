@@ -1,5 +1,5 @@
 // Tags: soak-only
-// A real SeaweedFS. Instead, CI runs its failing probes in e2e/remote/remote_dialects.
+// A real SeaweedFS. Instead, CI runs its failing probes in copies/providers/remote_dialects.
 
 /** Copies a server to a real SeaweedFS, and restores it from there. */
 

@@ -1,8 +1,8 @@
 // Tags: slow, own-process
 
 /**
- * Tests backups while an object changes at the worst possible moment. tests/faults/backup.test.ts
- * tests the real program.
+ * Tests backups while an object changes at the worst possible moment.
+ * tests/copies/setting_up/backup_faults.test.ts tests the real program.
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";

@@ -1,5 +1,5 @@
 // Tags: soak-only
-// Instead, CI runs e2e/replication/mass_changes and api/iam/moved_versions, on one server.
+// Instead, CI runs copies/checking/mass_changes and api/iam/moved_versions, on one server.
 
 /** Tests mass changes and a member's moves through all nodes of both kinds of cluster. */
 

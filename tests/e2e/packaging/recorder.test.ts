@@ -1,5 +1,5 @@
 // Tags: soak-only
-// Instead, CI runs e2e/replication/drop_unsent and e2e/packaging/appliance.
+// Instead, CI runs copies/setting_up/drop_unsent and e2e/packaging/appliance.
 
 /**
  * Follows the manual's page on recorders with five boxes and a center, each under a private
