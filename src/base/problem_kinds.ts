@@ -98,14 +98,14 @@ export const PROBLEM_TOPICS = {
     "recorder-overfull": {
       title: "A recorder is larger than its size",
       safety: "Nothing was dropped for this, but the disk may fill up",
-      page: "replication_reference",
+      page: "recorder",
       meaning: "A bucket with `drop-unsent` has exceeded its size for five minutes without a drop.",
       remedy: "Let its replication catch up, rotate growing files, or give it more space.",
     },
     "unsent-dropped": {
       title: "Files were dropped before they were sent",
       safety: "The dropped files are lost. The bucket has its newest files",
-      page: "replication_reference",
+      page: "recorder",
       meaning: "A bucket with `drop-unsent` has dropped unsent files within the last day.",
       remedy: "Let its replication catch up, or give it more space.",
     },
@@ -522,7 +522,7 @@ export const PROBLEM_TOPICS = {
     "mirror-unfinished": {
       title: "A bucket comes from an incomplete mirror",
       safety: "The objects that the mirror had received are here. Others may be missing",
-      page: "mirror",
+      page: "restoring",
       meaning: "A bucket comes from a mirror whose first copy had not finished.",
       remedy:
         "Get the missing objects elsewhere, and run `zs3 replication accept BUCKET --only=mirror-unfinished`.",

@@ -46,7 +46,7 @@ export function withHashState(info: Hashed, state: string): ObjectMeta {
 /** Returns the reason why `findContentHash` returns undefined for the object. */
 export function explainMissingHash(info: Hashed): string {
   return hashStateOf(info) === UNPROVEN
-    ? "an earlier release imported it without verifying its bytes; see zs3 help upgrades"
+    ? "an earlier release imported it without verifying its bytes; see zs3 help old_releases"
     : "its file was added by hand and has not been hashed yet";
 }
 

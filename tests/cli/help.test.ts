@@ -90,14 +90,38 @@ Deno.test("a table that is wider than the terminal becomes a list", () => {
   );
 });
 
-Deno.test("zs3 help prints a page for the topics that released manuals name", async () => {
-  const released = `access appliance backup buckets caches clients clusters console
-    copies deduplication disks encryption files guarantees import installation integrity kubernetes
-    limits metrics minio minio_admin minio_settings mirror
-    postgresql providers python replication replication_reference s3_behavior
-    s3_operations settings sign_on sts testing troubleshooting upgrades`;
-  for (const topic of released.split(/\s+/)) {
+Deno.test("zs3 help answers every topic of 1.0.0-rc.4 with the page that has it", async () => {
+  const pages = `access appliance buckets caches choosing_a_copy clients clocks clusters commands
+    configuration console deployments devices disks docker encryption files formats guarantees
+    import index installation integrity kubernetes limits localstack metrics minio minio_settings
+    monitoring old_releases platforms postgresql problems providers python recorder replication
+    restic restoring s3_behavior s3_operations settings sharing sign_on sts testing troubleshooting
+    tutorial upgrades`;
+  for (const topic of pages.split(/\s+/)) {
     assert((await help("help", topic)).startsWith("# "), topic);
+  }
+  const sections = {
+    access_reference: "Bucket policies and ACLs",
+    b2: "An example: Backblaze B2",
+    backup: "A backup",
+    backups: "A backup",
+    cache_reference: "Protocols and tested clients",
+    cluster_reference: "Membership",
+    console_reference: "Sessions",
+    copies: "Add a copy",
+    deduplication: "Deduplication",
+    files_reference: "Watching",
+    https: "TLS",
+    localstack_reference: "What is emulated",
+    minio_admin: "The admin API",
+    minio_differences: "Differences from MinIO",
+    mirror: "A mirror",
+    replication_reference: "The past",
+    testing_reference: "Faults",
+    without_zs3: "Without zs3",
+  };
+  for (const [topic, heading] of Object.entries(sections)) {
+    assertStringIncludes(await help("help", topic), `## ${heading}\n`, topic);
   }
 });
 

@@ -108,7 +108,7 @@ Deno.test(
     await using server = await startMinio(minio);
     const expected = [STRICTER_IN_MINIO.toSorted(), Object.values(DIFFERENCES).flat().sort()];
     assertEquals(await findSurprises(server.url), expected);
-    const page = new URL("../../src/manual/minio_differences.md", import.meta.url);
+    const page = new URL("../../src/manual/minio.md", import.meta.url);
     const manual = await Deno.readTextFile(page);
     for (const row of Object.keys(DIFFERENCES)) assertStringIncludes(manual, `| ${row}`);
   },

@@ -11,7 +11,7 @@ const read = (path) => Deno.readTextFileSync(new URL(path, import.meta.url));
 
 /** Returns the manual's example with curl. */
 function readCurlExample(): string {
-  const found = /^```bash\n(.*?)^```$/ms.exec(read("../../src/manual/testing_reference.md"));
+  const found = /^```bash\n(.*?)^```$/ms.exec(read("../../src/manual/testing.md"));
   assert(found, "the manual has no example in bash");
   return found[1];
 }

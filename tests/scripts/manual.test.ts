@@ -80,7 +80,7 @@ for (const [name, text] of Object.entries(describeReferences())) {
 }
 
 Deno.test("the page on metrics lists every metric that the source declares", () => {
-  // minio_differences.md lists the metrics derived from these under MinIO's names.
+  // minio.md lists the metrics derived from these under MinIO's names.
   const exempt = ["src/api/minio/metrics.ts", "src/server/metrics/descriptions.ts"];
   const source = listFiles(".ts")
     .filter((path) => path.startsWith("src/") && !exempt.includes(path))

@@ -1,4 +1,4 @@
-"""The types of the testing API. `zs3 help testing_reference` describes them."""
+"""The types of the testing API. `zs3 help python` describes them."""
 
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias, TypedDict

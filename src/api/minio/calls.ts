@@ -95,7 +95,7 @@ const ALTERNATIVES: readonly (readonly [RegExp, string])[] = [
     "Use bucket replication (`zs3 help replication`) or `mc mirror`.",
   ],
   [/metrics|^top|^bandwidth|^profil|speedtest/, "Use the metrics at /_zs3/metrics."],
-  [/^/, "Use `zs3 status` to check the server. `zs3 help minio-admin` lists what is supported."],
+  [/^/, "Use `zs3 status` to check the server. `zs3 help minio` lists what is supported."],
 ];
 
 export function unsupportedCall(path: string): S3Error {

@@ -70,7 +70,9 @@ function listKept(root: string): string[] {
 
 /** Runs the manual's command that puts deleted files back, or the one that undoes an edit. */
 function recover(root: string, folder: string, time = "*", edited?: string): void {
-  const manual = Deno.readTextFileSync(new URL("../../../src/manual/backup.md", import.meta.url));
+  const manual = Deno.readTextFileSync(
+    new URL("../../../src/manual/restoring.md", import.meta.url),
+  );
   const [add = "", undo = ""] = manual.match(/^ +cp .*\.missing.*/gm) ?? [];
   const command = edited === undefined ? add : undo.replaceAll("cat.jpg", edited);
   sh(`cd ${root}; ${command.replace("TIME", time).replace("data/photos", folder)}`);

@@ -9,7 +9,7 @@ import { isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { until } from "../../support/until.ts";
 
-const MANUAL = new URL("../../../src/manual/mirror.md", import.meta.url);
+const MANUAL = new URL("../../../src/manual/replication.md", import.meta.url);
 const ignore = !await isMountable("ext4") || !findTool("rsync");
 
 async function run(program: string, ...args: string[]): Promise<void> {

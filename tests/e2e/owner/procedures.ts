@@ -43,7 +43,7 @@ export async function goBack(owner: Owner, random: SeededRandom): Promise<void> 
   }
   owner.accept(after);
   // In a restored folder that is not watched yet, only its ctime reveals an edit that keeps the
-  // file's time. That takes a later second, as files_reference.md says of uploads.
+  // file's time. That takes a later second, as files.md says of uploads.
   await delay(CTIME_LAG_MS - Date.now() % 1000);
 }
 

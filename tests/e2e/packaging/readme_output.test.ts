@@ -21,23 +21,27 @@ const TOOLS = {
   openssl: "version",
   script: "--version",
 };
-/** Matches the pages that start several servers or mount with FUSE, for which CI has no time. */
+const NEW_SESSION = "<!-- new session -->";
+/** Matches the sessions that start several servers or mount with FUSE, for which CI has no time. */
 const SLOW = /^<!-- run: .*\b(?:provider|cluster|minio|mountpoint|released) /m;
 const IS_REWRITING = Deno.env.has("ZS3_TEST_REWRITE");
 const ignore = !await mayMount() ||
   !Object.entries(TOOLS).every(([name, word]) => findTool(name, [word], /./));
 
 for (const path of readdirSync(SOURCE, { recursive: true }).filter((it) => it.endsWith(".md"))) {
-  const page = Deno.readTextFileSync(new URL(path, SOURCE));
-  if (!page.includes("```console\n")) continue;
-  if (SLOW.test(page) && !IS_EXHAUSTIVE && !IS_REWRITING) continue;
-  const programs = await findPrograms(page);
-  const options = { ignore: ignore || Object.values(programs).includes(undefined) };
-  Deno.test(`src/${path} shows the real output`, options, async () => {
-    const replayed = await replay(page, programs);
-    if (IS_REWRITING) Deno.writeTextFileSync(new URL(path, SOURCE), replayed);
-    else assertEquals(replayed, page, "ZS3_TEST_REWRITE=1 updates the page");
-  });
+  const sessions = Deno.readTextFileSync(new URL(path, SOURCE)).split(NEW_SESSION);
+  for (const [at, session] of sessions.entries()) {
+    if (!session.includes("```console\n")) continue;
+    if (SLOW.test(session) && !IS_EXHAUSTIVE && !IS_REWRITING) continue;
+    const programs = await findPrograms(session);
+    const options = { ignore: ignore || Object.values(programs).includes(undefined) };
+    const name = at === 0 ? `src/${path}` : `session ${at + 1} of src/${path}`;
+    Deno.test(`${name} shows the real output`, options, async () => {
+      sessions[at] = await replay(session, programs);
+      if (IS_REWRITING) Deno.writeTextFileSync(new URL(path, SOURCE), sessions.join(NEW_SESSION));
+      else assertEquals(sessions[at], session, "ZS3_TEST_REWRITE=1 updates the page");
+    });
+  }
 }
 
 /** Returns the paths of the further programs that the page's commands need, as variables. */

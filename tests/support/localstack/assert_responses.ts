@@ -3,7 +3,7 @@
 import { assertMatch, assertStringIncludes } from "@std/assert";
 import { REQUESTS } from "./requests.ts";
 
-const MANUAL = new URL("../../../src/manual/localstack_reference.md", import.meta.url);
+const MANUAL = new URL("../../../src/manual/localstack.md", import.meta.url);
 
 /** Runs a step for each subject. It also checks that the manual lists each difference. */
 export async function assertResponses(
