@@ -211,7 +211,7 @@ Deno.test("zs3 minio server --help shows the flags of MinIO that take effect", a
 });
 
 Deno.test("zs3 help backup first points to the continuous copy", async () => {
-  assertEquals(/zs3 \w+/.exec(await help("help", "backup"))[0], "zs3 replication");
+  assertEquals(/(?<=\$ )zs3 \w+/.exec(await help("help", "backup"))[0], "zs3 replication");
 });
 
 Deno.test("zs3 help prints neither images nor the hidden steps of examples", () => {
