@@ -8,8 +8,8 @@ import type { BackupDisk } from "../../jobs/maintenance/backup_disk.ts";
 import {
   type BackupNeed,
   type BackupSpace,
+  findDailyRoom,
   findLongestKeep,
-  findMissingBytes,
 } from "../../jobs/maintenance/backup_room.ts";
 import type { Config } from "../../server/config/config.ts";
 
@@ -26,8 +26,6 @@ interface Choice {
   readonly need: BackupNeed;
   readonly mayLink: boolean;
   readonly keepMs: number | undefined;
-  /** Whether a later run is expected not to fit. */
-  readonly isTemporary?: boolean;
 }
 
 /** Returns several lines. `missingBytes` is unknown if the disk has filled up during the run. */
@@ -46,11 +44,11 @@ export async function describeNoRoom(
   return [
     oneLine(`the disk of ${sizing.folder.path} is full${lack}`),
     `${safety}Free some space, or set --to to another disk.`,
-    ...choices.flatMap((it) => [describeChoice(sizing, it), `  ${commandOf(sizing, it)}`]),
+    ...choices.flatMap((it) => [describeChoice(sizing, space, it), `  ${commandOf(sizing, it)}`]),
   ].join("\n");
 }
 
-/** Lists first the choice that gives up no file, because a later refusal destroys nothing. */
+/** Lists the commands that also fit on later nights. One that gives up no file comes first. */
 async function listChoices(
   { request, disk, measure }: Sizing,
   need: BackupNeed,
@@ -65,22 +63,21 @@ async function listChoices(
   if (!need.isServerDisk || request.mayLink) return shorter;
   const linked = await measure({ ...request, mayLink: true }, disk);
   if (linked.writtenBytes - linked.relinkedBytes >= need.writtenBytes) return shorter;
-  const lasting = listLasting(linked, true);
-  if (findMissingBytes(linked, space, keepMs) > 0) return [...shorter, ...lasting];
-  const shorterLinked = lasting.filter((choice) => choice.keepMs !== keepMs);
-  const isTemporary = shorterLinked.length > 0;
-  return [{ need: linked, mayLink: true, keepMs, isTemporary }, ...shorter, ...shorterLinked];
+  const links = listLasting(linked, true);
+  return links[0]?.keepMs === keepMs ? [...links, ...shorter] : [...shorter, ...links];
 }
 
-function describeChoice({ request }: Sizing, choice: Choice): string {
-  const { need, mayLink, keepMs, isTemporary } = choice;
+function describeChoice({ request }: Sizing, space: BackupSpace, choice: Choice): string {
+  const { need, mayLink, keepMs } = choice;
   const changes: string[] = [];
   if (mayLink !== request.mayLink) {
     changes.push("use hard links, which change when a program edits a file in place");
   }
   if (keepMs === undefined || keepMs === request.keepMs) {
-    const outlook = isTemporary ? ". If the recent changes continue, the job will stop again" : "";
-    return `Or ${changes.join()}${outlook}:`;
+    // A first backup has seen no change, so only its user knows whether the period will fit.
+    const room = formatBytes(findDailyRoom(need, space, keepMs));
+    return `Or ${changes.join()}. That leaves room for ${room} of deleted and replaced files ` +
+      "each day. If more changes, add a shorter --keep:";
   }
   changes.push(
     keepMs === 0

@@ -84,20 +84,37 @@ export function findLongestKeep(
 ): { readonly keepMs: number | undefined } | undefined {
   const shorter = KEEP_DAYS.map((days) => days * DAY_MS)
     .filter((ms) => ms <= (keepMs ?? KEEP_MS_DEFAULT));
+  const dailyBytes = estimateDailyBytes(need);
   for (const candidate of [keepMs, ...shorter, 0]) {
     if (findMissingBytes(need, space, candidate) > 0) continue;
-    if (candidate === 0 || fitsLater(need, space, candidate ?? KEEP_MS_DEFAULT)) {
+    if (candidate === 0 || fitsLater(need, space, candidate, dailyBytes)) {
       return { keepMs: candidate };
     }
   }
   return undefined;
 }
 
+/** Returns how much a nightly job can drop or replace in each run, rounded down. */
+export function findDailyRoom(
+  need: BackupNeed,
+  space: BackupSpace,
+  keepMs: number | undefined,
+): number {
+  let bytes = space.freeBytes;
+  while (bytes > 0 && !fitsLater(need, space, keepMs, bytes)) bytes = Math.floor(bytes * 0.7);
+  return bytes;
+}
+
 /** Follows a nightly job until all files that are kept now have expired, or for a year. */
-function fitsLater(need: BackupNeed, space: BackupSpace, keepMs: number): boolean {
+function fitsLater(
+  need: BackupNeed,
+  space: BackupSpace,
+  keepMs: number | undefined,
+  changedBytes: number,
+): boolean {
   const { dropped, kept, writtenBytes, releasedBytes } = need;
   const runs = [...kept, dropped];
-  const dailyBytes = CHANGE_MARGIN * estimateDailyBytes(need);
+  const dailyBytes = CHANGE_MARGIN * changedBytes;
   // On its own disk, the server also needs the room to receive the next day's files.
   const sparedBytes = need.isServerDisk && !isSmall(dailyBytes, space.freeBytes)
     ? space.totalBytes * SPARED_SHARE + dailyBytes
@@ -106,7 +123,7 @@ function fitsLater(need: BackupNeed, space: BackupSpace, keepMs: number): boolea
     need.relinkedBytes;
   // Each run writes its changes, and again what the previous one releases, such as the catalog.
   const roomBytes = unusedBytes - sparedBytes - dailyBytes - releasedBytes;
-  const lifeMs = keepMs + SCHEDULE_MARGIN_MS;
+  const lifeMs = (keepMs ?? KEEP_MS_DEFAULT) + SCHEDULE_MARGIN_MS;
   const nightsMax = Math.min(Math.floor(lifeMs / DAY_MS) + 1, 366);
   for (let nights = 0; nights <= nightsMax; nights++) {
     // A run expires files as of the run before it.

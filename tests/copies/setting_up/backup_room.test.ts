@@ -235,15 +235,17 @@ Deno.test("one deletion is not taken for the daily change", NEEDS.tmpfs, async (
   assertEquals(it.kept().length, 1);
 });
 
-Deno.test("--link alone comes first, even if it will not last", NEEDS.tmpfs, async () => {
-  await using it = await open("the server's disk", 24);
-  it.write("photos", "film", 4, LAST_YEAR);
-  const message = await runUntilFull(it, () => it.write("dumps", "dump", 2));
-  assertEquals(listAdvice(message)[0], "--link");
-  assertMatch(message, /the job will stop again:\n.*--link\n/);
-  const kept = it.kept().length;
-  await follow(it, listCommands(message)[0], () => {}, 0);
-  assertEquals(it.kept().length, kept + 1);
+Deno.test("a first --link says how much may change each day", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 32);
+  for (const key of "abcdef") it.write("photos", key, 3, LAST_YEAR);
+  const message = await it.refuse();
+  const roomMiB = Number(/room for ([\d.]+) kB of deleted/.exec(message)[1]) * 1000 / MiB;
+  assert(roomMiB > 0.2, message);
+  const nights = IS_EXHAUSTIVE ? 35 : NIGHTS;
+  await follow(it, listCommands(message)[0], () => it.write("dumps", "dump", roomMiB), nights);
+  // The owner exceeds it. The job now knows the daily change, and stops only once more.
+  const dump = () => it.write("dumps", "dump", 1.5);
+  await follow(it, listCommands(await runUntilFull(it, dump))[0], dump);
 });
 
 Deno.test("links are not offered if they would stop the next dump", NEEDS.tmpfs, async () => {
@@ -308,13 +310,14 @@ Deno.test("a disk that compresses is attempted, and loses nothing", NEEDS.btrfs,
   await it.backUp();
 });
 
-for (const [index, choice] of [[-2, "a shorter --keep"], [-1, "--link"]] as const) {
+for (const [index, choice] of ["a shorter --keep", "--link"].entries()) {
   Deno.test(`a dump on the server's disk continues with ${choice}`, NEEDS.tmpfs, async () => {
     await using it = await open("the server's disk", 24);
     const dump = () => it.write("dumps", "dump", 2);
     const message = await runUntilFull(it, dump);
     assert(it.freePercent() >= 10, `${it.freePercent()}% is free`);
-    await follow(it, listCommands(message).at(index), dump);
+    assertEquals(listCommands(message).length, 2, message);
+    await follow(it, listCommands(message)[index], dump);
   });
 }
 

@@ -55,12 +55,12 @@ function findUnexplained(row: Installation, incidents: readonly Incident[]): Inc
 }
 
 /**
- * Only a clean-up is a change that the backup could not foresee when it gave its advice. `--link`
- * alone gives up no file, so it is offered even if the job must later shorten `--keep`.
+ * The backup cannot foresee a clean-up. Nor can its first run know the daily change, so that run's
+ * `--link` states how much may change, which `backup_room` tests.
  */
 function findShortLivedAdvice(row: Installation, incidents: readonly Incident[]): Incident[] {
-  const advice = incidents.filter(({ text }) =>
-    text.startsWith("backup advised") && text !== "backup advised: --link"
+  const advice = incidents.filter(({ night, text }) =>
+    text.startsWith("backup advised") && !(night === 1 && text === "backup advised: --link")
   );
   if (row.data === "cleaned up") return advice.slice(3);
   return advice.filter(({ night }, index) => advice[index + 1]?.night <= night + 10);
