@@ -65,7 +65,8 @@ class UntrustedReports implements ProxyReports {
  * The client is the last hop that is not a trusted proxy, because the earlier ones can be forged.
  * A proxy passes on the headers that it does not set, so any one header may be forged too. Policies
  * must therefore allow the client of each header. `X-Forwarded-Proto` alone decides the scheme if it
- * is present, because behind a TLS terminator, an inner proxy reports its own scheme in the others.
+ * or `X-Forwarded-For` is present. Such a proxy may pass on a client's other headers, and behind a
+ * TLS terminator, an inner proxy reports its own scheme in them.
  */
 function readTrustedReport(
   { headers }: Pick<Request, "headers">,
@@ -79,7 +80,7 @@ function readTrustedReport(
   const paths = chains.map((hops) => hops.slice(0, Math.max(hops.findLastIndex(isClient), 0) + 1));
   const clients = paths.flatMap((hops) => hops.slice(-1));
   const named = clients.find(({ address }) => address !== undefined);
-  const reported = protos.length > 0
+  const reported = protos.length > 0 || headers.get("x-forwarded-for") !== null
     ? protos
     : [...schemes, ...clients.flatMap(({ isSecure }) => isSecure ?? [])];
   const sender = {

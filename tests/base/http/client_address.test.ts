@@ -94,6 +94,13 @@ Deno.test("a trusted proxy's X-Forwarded-Proto outranks the scheme of an inner p
   assertEquals(listOrigins("10.0.0.1", forged), ["10.0.0.1"]);
 });
 
+Deno.test("a client cannot claim HTTPS through a proxy that clears X-Forwarded-Proto", () => {
+  for (const forged of [{ "x-forwarded-scheme": "https" }, { forwarded: "proto=https" }]) {
+    const headers = { "x-forwarded-for": "203.0.113.9", ...forged };
+    assertEquals(listOrigins("10.0.0.1", headers), ["203.0.113.9"]);
+  }
+});
+
 Deno.test("an untrusted report counts only from a private address, and never replaces it", () => {
   const headers = { "x-forwarded-for": "203.0.113.9" };
   for (const sender of ["127.0.0.1", "::1", "172.31.0.1", "100.64.0.1", "fd00::1", "fe80::1%a"]) {
