@@ -129,6 +129,7 @@ export const ERRORS = {
     404,
     "Object Lock configuration does not exist for this bucket",
   ],
+  ObjectParentIsFile: [409, "A file has the name of one of this key's folders."],
   OwnershipControlsNotFoundError: [404, "The bucket ownership controls were not found"],
   PackedPolicyTooLarge: [400, "The session policies are too long."],
   PreconditionFailed: [412, "At least one of the pre-conditions you specified did not hold"],

@@ -321,11 +321,15 @@ export class FileIndex implements KeyIndex<FileBlob> {
     return parts === undefined ? undefined : decodeParts(parts);
   }
 
-  change<Answer>(target: ChangeTarget, rule: Rule<FileBlob, Answer>): Promise<Answer> {
+  change<Answer>(
+    target: ChangeTarget,
+    rule: Rule<FileBlob, Answer>,
+    cause?: api.Cause,
+  ): Promise<Answer> {
     const { catalog, tree, watches } = this.#context;
     watches.noteWrite(target);
     const { bucket, key } = target;
-    const commit = () => changeKey(this.#changing, target, rule);
+    const commit = () => changeKey(this.#changing, target, rule, cause);
     const isCold = () =>
       tree.disks.of(bucket).state === "slow" && catalog.read.findObject(bucket, key) !== undefined;
     const apply = () => isCold() ? tree.disks.prefetchFile(bucket, key, 0).then(commit) : commit();

@@ -43,11 +43,13 @@ export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
   /**
    * Applies a rule to one key, atomically and linearizably. Resolves when the change is durable. If
    * `rule` throws, the state that it saw is made durable before the error is rethrown, so that no
-   * request is rejected because of a write that a crash then undoes.
+   * request is rejected because of a write that a crash then undoes. Imports and repairs have no
+   * `cause`.
    */
   change<Answer>(
     target: api.VersionAddress & { readonly uploadId?: string },
     rule: Rule<Blob, Answer>,
+    cause?: api.Cause,
   ): Promise<Answer>;
   /** Implements `ObjectStore.rename`. Only an engine whose objects are files has this method. */
   rename?(rename: Rename): Promise<void>;

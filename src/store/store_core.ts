@@ -70,7 +70,7 @@ export class StoreCore<Blob> {
   ): Promise<Answer> {
     const effects: ChangeEffects = { isListening: !this.listeners.isEmpty };
     const queuing = withReplication(withEvents(rule, name, cause, effects), target.key, cause);
-    const answer = await this.index.change(target, queuing);
+    const answer = await this.index.change(target, queuing, cause);
     if (effects.event !== undefined) this.listeners.notify(effects.event);
     if (effects.resized !== undefined) this.quotas?.noteChange(target.bucket, effects.resized);
     return answer;

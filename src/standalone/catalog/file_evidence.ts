@@ -75,3 +75,8 @@ export function isUnchangedOrGrown(before: FileStat, now: FileStat): boolean {
   if (now.ino !== before.ino) return false;
   return now.size > before.size || (now.size === before.size && now.mtimeMs === before.mtimeMs);
 }
+
+/** Returns the ctime. Deno reports its whole seconds, so an mtime in that second is more exact. */
+export function findChangedMs({ ctimeMs, mtimeMs }: FileStat): number | undefined {
+  return ctimeMs && Math.max(ctimeMs, Math.min(mtimeMs, ctimeMs + 999));
+}

@@ -65,6 +65,7 @@ import {
 import { checkPathLength } from "../files/new_paths.ts";
 import { type FileBlob, type PartBlob, pathOfBlob } from "./file_blob.ts";
 import { FileAppender } from "./file_appender.ts";
+import { requireFolderNames } from "./owners_files.ts";
 import { BlobReader } from "./blob_reader.ts";
 
 /** The destination of a body that a worker receives. */
@@ -332,6 +333,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     await folders.prepareWrite(bucket, key);
     const own = await look(() => {
       checkPathLength(tree, bucket, key, versioning !== undefined);
+      if (part !== undefined) requireFolderNames(this.#context, bucket, key);
       const isLarge = part !== undefined || (sizeHint ?? Infinity) > INLINE_BODY_BYTES_MAX;
       if (isLarge && isProtected(tree, bucket, key)) throw faults.noteDenied(bucket);
       if (!tree.isBehindLink(bucket, key)) return folders.reserveOf(bucket);

@@ -35,12 +35,13 @@ import {
   withArrival,
   withLinkTarget,
 } from "../../store/rows/object_row.ts";
-import { newStamp, NULL_VERSION } from "../../store/version_id.ts";
+import { newVersionId, NULL_VERSION } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
 import { REUSED_BYTES_MIN } from "../../store/rules/replication_queue.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
 import {
   ctimeToRecord,
+  findChangedMs,
   hasNewCtime,
   isEdited,
   isJustChanged,
@@ -531,20 +532,29 @@ export class FileReconciler implements Disposable {
   ): string | null {
     const row = change.findBucket(bucket);
     if (row === undefined) return null;
-    const stamp = newStamp(
-      this.#context.clock.now(),
-      this.#context.random,
-      () => old?.version ?? change.findLastVersion(bucket, key)?.id,
-    );
+    const { clock, random } = this.#context;
+    const timeMs = clock.now();
     // A row without an ETag is from the discovery of this same file.
     const replacedMs = old?.etag ? old.modified : undefined;
+    const isDiscovered = stat !== undefined && old?.etag === null && describesFile(old, stat);
+    // A restore to a time reads the id. The file has been there since its ctime, even if no request
+    // has met it, unless it was seen to be missing.
+    const sinceMs = stat && !change.isReturned(bucket, key, stat) ? findChangedMs(stat) : undefined;
+    const stamp = {
+      timeMs,
+      get versionId(): string {
+        if (isDiscovered && old.version !== null) return old.version;
+        const idMs = Math.min(timeMs, Math.max(sinceMs ?? timeMs, replacedMs ?? 0));
+        return newVersionId(idMs, old?.version ?? change.findLastVersion(bucket, key)?.id, random);
+      },
+    };
     const unseenMs = this.#context.watches.times.findUnseenMs(bucket, stat?.ctimeMs);
     // An unversioned bucket needs this too, because it may be versioned before the copy catches up.
     const displacedId = old?.version === null ? NULL_VERSION : undefined;
     const details = { replacedMs, unseenMs, writtenMs, versionId: displacedId };
     const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, details);
     // The discovery has queued the file, and a copy waits for its hash.
-    if (stat && old?.etag === null && describesFile(old, stat)) return versionId ?? null;
+    if (isDiscovered) return versionId ?? null;
     for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);
     // The move of a small file matters only to a copy that dates its changes.
     const mayBeMoved = stat && bucketInfo(row).settings?.replication !== undefined &&

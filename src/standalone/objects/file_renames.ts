@@ -37,6 +37,7 @@ import { versionPlace } from "../files/version_files.ts";
 import type { JournalEntry } from "../journal/journal_entry.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
+import { requireFolderNames } from "./owners_files.ts";
 import { askEach, look } from "../../base/disk/lookups.ts";
 import { checkPathLength, choosePath } from "../files/new_paths.ts";
 
@@ -126,6 +127,7 @@ export class FileRenames {
     const objects = items.map(({ row }) => objectInfo(row, versioning));
     const replaced = items[0]?.replaced && objectInfo(items[0].replaced, versioning);
     await rename.admit(objects, objectClock.now(), replaced);
+    await look(() => requireFolderNames(this.#context, bucket, to));
     if (obstacle !== undefined) throw obstacle;
     if (objects.some((it) => damaged.has(it))) {
       throw new ObjectDamaged(tree.places.folders.has(bucket));

@@ -88,11 +88,13 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       await look(() =>
         journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path
       ),
-    findMtime({ bucket, key, versionId = NULL_VERSION, modifiedMs }) {
+    findMtime({ bucket, key, versionId, modifiedMs }) {
       const current = context.catalog.read.findObject(bucket, key);
-      const row = current !== undefined && (current.version ?? NULL_VERSION) === versionId
-        ? current
-        : context.catalog.read.findVersion(bucket, key, versionId);
+      // The entries of ListObjects are current, and have no version id.
+      const row =
+        versionId === undefined || (current && (current.version ?? NULL_VERSION) === versionId)
+          ? current
+          : context.catalog.read.findVersion(bucket, key, versionId);
       const [modified, mtime = Infinity] = timesOf(row).times ?? [];
       return modified === modifiedMs ? Math.min(mtime, modifiedMs) : modifiedMs;
     },

@@ -1,9 +1,12 @@
 // Tags: soak
 
-/** Follows the date of a photo through the console's actions. The soak tier adds Firefox. */
+/**
+ * Follows the dates and names of a served folder's files through the console's actions. The soak
+ * tier adds Firefox.
+ */
 
-import { assert, assertEquals } from "@std/assert";
-import { statSync } from "node:fs";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import puppeteer from "puppeteer-core";
 import { BROWSERS, ENVIRONMENT, ROOT, visit } from "../../support/clients/console_browsers.ts";
 import { DESKTOP, stepsOf } from "../../support/clients/console_visit.ts";
@@ -58,6 +61,10 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       assertEquals(statSync(path).mtime, TAKEN);
       const { headers } = await server.must("HEAD", `/photos/${key}`);
       assert(new Date(headers.get("last-modified")) > TAKEN);
+      const slash = key.lastIndexOf("/") + 1;
+      await user.open(`photos/${key.slice(0, slash)}`, key.slice(slash));
+      const row = await page.$eval(`tr:has(a[title="${key.slice(slash)}"])`, (it) => it.innerText);
+      assertStringIncludes(row, "15 Jul 2019");
     };
     /** Downloads the open folder, and returns the local time of the first entry. */
     const downloadZip = async (file) => {
@@ -129,7 +136,32 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       await assertDated("described.txt");
     });
 
+    await step("Undo returns subfolders that nobody has opened", async () => {
+      const keys = ["trip/a", "trip/b/c", "trip/b/d/e"];
+      Deno.mkdirSync(`${temp.path}/photos/trip/b/d`, { recursive: true });
+      for (const key of keys) Deno.writeTextFileSync(`${temp.path}/photos/${key}`, key);
+      await user.open("photos/", "trip/");
+      await user.select("trip/");
+      await user.remove();
+      await click(".notice .undo");
+      await sees("3 files restored");
+      assertEquals(keys.map((key) => readFileSync(`${temp.path}/photos/${key}`, "utf8")), keys);
+    });
+
+    await step("a folder cannot take the name of the owner's file", async () => {
+      Deno.writeTextFileSync(`${temp.path}/photos/notes`, "mine");
+      await user.open("photos/", "notes");
+      await user.select("trip/");
+      await click(".selection ::-p-text(Rename)");
+      await page.locator("dialog input").fill("notes");
+      await click("dialog [type=submit]");
+      await sees("The name notes is taken");
+      assertEquals(readFileSync(`${temp.path}/photos/notes`, "utf8"), "mine");
+      assert(existsSync(`${temp.path}/photos/trip/a`));
+    });
+
     await step("the question before a replacement", async () => {
+      await user.open("photos/", "a.txt");
       Deno.writeTextFileSync(`${temp.path}/a.txt`, "another photo");
       await (await page.$("input[aria-label=Files]")).uploadFile(`${temp.path}/a.txt`);
       await sees("was modified on 15 Jul 2019, 05:20:30");
