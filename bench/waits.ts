@@ -5,16 +5,17 @@
 
 import { AwsClient } from "aws4fetch";
 import { printOut } from "../src/cli/print.ts";
-import { BUILD_FLAGS } from "./harness/builds.ts";
-import { addUser, clientOf } from "./harness/client.ts";
+import { type Build, BUILD_FLAGS } from "./harness/builds.ts";
+import { addUser, clientOf, runCommand } from "./harness/client.ts";
 import { Connection } from "./harness/connection.ts";
 import { delay } from "./harness/delay.ts";
 import type { Sample } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { BUCKET, startZs3, type Subject } from "./harness/subject.ts";
 import { mainThreadSeconds } from "./harness/usage.ts";
+import { untilCurrent } from "./replication/setup.ts";
 import { SCENARIOS, WEBHOOK } from "./waits/scenarios.ts";
-import type { Step } from "./waits/steps.ts";
+import type { CopyCommand, Step } from "./waits/steps.ts";
 
 const PROBE = `/${BUCKET}/probe`;
 const PROBE_INTERVAL_MS = 2;
@@ -24,7 +25,7 @@ const LINGER_MS = 250;
 export const benchmark: Benchmark = {
   // `--disk` names a directory on another file system than the temporary directory. The shipped
   // permissions exclude /dev/shm.
-  flags: { ...BUILD_FLAGS, only: "", rounds: 4, disk: "" },
+  flags: { ...BUILD_FLAGS, only: "", rounds: 4, disk: "", files: 5000 },
   async measure(run): Promise<void> {
     const other = run.flags.string("disk");
     if (other === "") printOut("Skipping the scenarios on an extra disk, which need --disk.");
@@ -54,9 +55,11 @@ export const benchmark: Benchmark = {
       const credentials = await addUser(subject, "probe", BUCKET);
       using probe = await Connection.open({ port: subject.port, credentials });
       for (const { name, steps } of scenarios) {
-        const iterator = steps(`/${name}`);
+        const iterator = steps(`/${name}`, { dir, files: run.flags.count("files") });
         for (let next = iterator.next(); !next.done;) {
-          const reply = send(subject, next.value);
+          const reply = "words" in next.value
+            ? runToEnd(build, subject, next.value)
+            : send(subject, next.value);
           if (next.value.title !== undefined) {
             const sample = await measureWaits(subject, probe, reply);
             run.report(build.name, `${name}: ${next.value.title}`, sample);
@@ -68,8 +71,15 @@ export const benchmark: Benchmark = {
   },
 };
 
+async function runToEnd(build: Build, subject: Subject, { words }: CopyCommand): Promise<string> {
+  const output = await runCommand(build.command, subject, ...words);
+  await untilCurrent(subject);
+  return output;
+}
+
 /** Returns the body of the response. Throws if its status is not the expected one. */
-async function send({ url, credentials }: Subject, step: Step): Promise<string> {
+async function send(subject: Subject, step: Step): Promise<string> {
+  const { url, credentials } = subject;
   const { method, path, body = null, headers = {}, service = "s3", isAnonymous, status } = step;
   const { accessKey: accessKeyId, secretKey: secretAccessKey, region } = credentials;
   const client = isAnonymous
@@ -77,8 +87,10 @@ async function send({ url, credentials }: Subject, step: Step): Promise<string> 
     : new AwsClient({ accessKeyId, secretAccessKey, region, service, retries: 0 });
   const response = await client.fetch(url + path, { method, headers, body });
   const text = await response.text();
-  if (response.ok ? step.isComplete?.(text) ?? true : response.status === status) return text;
-  throw new Error(`${method} ${path.slice(0, 80)}: ${text.slice(0, 400)}`);
+  const isExpected = response.ok ? step.isComplete?.(text) ?? true : response.status === status;
+  if (!isExpected) throw new Error(`${method} ${path.slice(0, 80)}: ${text.slice(0, 400)}`);
+  if (step.awaitsCopies) await untilCurrent(subject);
+  return text;
 }
 
 /**

@@ -88,10 +88,15 @@ export function readElement(xml: string, name: string): string {
 export function clientOf({ port, credentials }: Endpoint, service = "s3") {
   const { accessKey: accessKeyId, secretKey: secretAccessKey, region } = credentials;
   const client = new AwsClient({ accessKeyId, secretAccessKey, region, service, retries: 0 });
-  return async (method: string, path: string, body?: string | URLSearchParams): Promise<string> => {
+  return async (
+    method: string,
+    path: string,
+    body?: string | URLSearchParams,
+    extraHeaders: Readonly<Record<string, string>> = {},
+  ): Promise<string> => {
     const headers = body instanceof URLSearchParams
-      ? { "content-type": "application/x-www-form-urlencoded" }
-      : {};
+      ? { "content-type": "application/x-www-form-urlencoded", ...extraHeaders }
+      : extraHeaders;
     const init = { method, headers, body: body?.toString() ?? null };
     const response = await client.fetch(`http://127.0.0.1:${port}${path}`, init);
     const text = await response.text();

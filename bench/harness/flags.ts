@@ -60,10 +60,14 @@ export class Flags {
 
   /** Returns `--only` as a pattern. By default, it must match at the start of a name. */
   only(anchor = "^"): RegExp {
+    return this.pattern("only", anchor);
+  }
+
+  pattern(name: string, anchor = "^"): RegExp {
     try {
-      return new RegExp(`${anchor}(?:${this.string("only")})`);
+      return new RegExp(`${anchor}(?:${this.string(name)})`);
     } catch {
-      throw new UsageError(`--only must be a regular expression, not ${this.string("only")}`);
+      throw new UsageError(`--${name} must be a regular expression, not ${this.string(name)}`);
     }
   }
 

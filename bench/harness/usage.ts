@@ -18,8 +18,18 @@ export function mainThreadSeconds(pid: number): number {
 
 /** Returns the CPU time of a process, in steps of 10 ms. */
 export function cpuMsOf({ pid }: { readonly pid: number }): number {
+  return sumTicksMs(pid, 11);
+}
+
+/** Returns the CPU time of all commands that this process has run, in steps of 10 ms. */
+export function endedChildrenCpuMs(): number {
+  return sumTicksMs(Deno.pid, 13);
+}
+
+/** Adds a user time and the system time that follows it. See proc_pid_stat(5). */
+function sumTicksMs(pid: number, userField: number): number {
   const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
-  return 10 * (Number(fields[11]) + Number(fields[12]));
+  return 10 * (Number(fields[userField]) + Number(fields[userField + 1]));
 }
 
 /**

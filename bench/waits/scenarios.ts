@@ -4,15 +4,17 @@ import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { COMMAND_HEADER } from "../../src/api/admin/admin_request.ts";
 import { GiB, LIMITS } from "../../src/base/limits.ts";
 import { readElement } from "../harness/client.ts";
+import { mirroredFolder } from "./mirrored_folder.ts";
 import {
   callIam,
+  command,
   deleteAll,
   get,
   makePublic,
   put,
+  type ScenarioContext,
   type Step,
   type Steps,
   tar,
@@ -24,7 +26,7 @@ export interface Scenario {
   readonly name: string;
   /** Makes the bucket a served folder, next to the data directory or on an extra disk. */
   readonly place?: "folder" | "disk";
-  readonly steps: (bucket: string) => Steps;
+  readonly steps: (bucket: string, context: ScenarioContext) => Steps;
 }
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -46,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "zip", steps: zipDownloads },
   { name: "bazel", steps: bazelAction },
   { name: "restore", steps: restores },
+  { name: "mirrored", place: "folder", steps: mirroredFolder },
   { name: "identities", steps: identities },
   { name: "buckets", steps: buckets },
 ];
@@ -269,21 +272,18 @@ function* restores(bucket: string): Steps {
   yield { ...put(`${bucket}/all.tar`, tar(times(20_000, String))), headers: EXTRACT };
   const count = Math.floor(LIMITS.restoreOrderBytesMax / '{"path":"000000"},'.length);
   const entries = times(count, (n) => ({ path: `${n}` }));
-  const command = (name: string, fields: object): Step => ({
-    method: "POST",
-    path: `/_zs3/${name}`,
-    headers: { [COMMAND_HEADER]: "1" },
+  const call = (name: string, fields: object): Step => ({
+    ...command(name, { bucket: bucket.slice(1), path: "", ...fields }),
     isComplete: (events) => /"kind":"(?:done|listed)"/.test(events),
-    body: JSON.stringify({ bucket: bucket.slice(1), path: "", ...fields }),
   });
   const preview = (entries?: readonly object[]): Step =>
-    command("restore", { atMs: Date.now(), isDryRun: true, entries });
+    call("restore", { atMs: Date.now(), isDryRun: true, entries });
   // Previewing all entries would take minutes, so an invalid last one ends the request early.
   yield { title: "parse", ...preview([...entries, {}]), status: 400 };
   yield { title: "preview of entries", ...preview(entries.slice(19_500, 20_500)) };
   yield { title: "preview of a bucket", ...preview() };
-  yield { title: "list the past", ...command("restore/list", { depth: "all" }) };
-  yield { title: "list the moments", ...command("restore/moments", {}) };
+  yield { title: "list the past", ...call("restore/list", { depth: "all" }) };
+  yield { title: "list the moments", ...call("restore/moments", {}) };
 }
 
 /** Runs last, because it leaves no room for another bucket. */

@@ -1,6 +1,7 @@
 /** Builds the requests of a scenario. */
 
 import { Buffer } from "node:buffer";
+import { COMMAND_HEADER } from "../../src/api/admin/admin_request.ts";
 
 export interface Step {
   /** The name of the measurement, or undefined for a step that only prepares another. */
@@ -15,10 +16,25 @@ export interface Step {
   readonly status?: number;
   /** Checks a streamed response, which reports a failure in its body after the status 200. */
   readonly isComplete?: (body: string) => boolean;
+  /** Whether the step lasts until all copies are current. */
+  readonly awaitsCopies?: boolean;
+}
+
+/** A command of zs3 that does the work of a measurement, which lasts until all copies are current. */
+export interface CopyCommand {
+  readonly title: string;
+  readonly words: readonly string[];
+}
+
+export interface ScenarioContext {
+  /** The directory that holds the data directory, and the served folders under their names. */
+  readonly dir: string;
+  /** The number of files in a folder that is copied. */
+  readonly files: number;
 }
 
 /** Each `yield` returns the body of the response. */
-export type Steps = Generator<Step, void, string>;
+export type Steps = Generator<Step | CopyCommand, void, string>;
 
 export function get(path: string): Step {
   return { method: "GET", path };
@@ -31,6 +47,12 @@ export function put(path: string, body: NonNullable<Step["body"]>): Step {
 export function deleteAll(bucket: string, objects: readonly string[]): Step {
   const body = `<Delete>${objects.map((it) => `<Object>${it}</Object>`).join("")}</Delete>`;
   return { method: "POST", path: `${bucket}?delete`, body };
+}
+
+/** Calls an endpoint below `/_zs3` as zs3's commands do. */
+export function command(name: string, fields: object): Step {
+  const headers = { [COMMAND_HEADER]: "1" };
+  return { method: "POST", path: `/_zs3/${name}`, headers, body: JSON.stringify(fields) };
 }
 
 export function times<T>(count: number, make: (n: number) => T): T[] {
