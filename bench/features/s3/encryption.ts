@@ -53,6 +53,11 @@ export const SSE_S3: Suite = {
 export const SSE_C: Suite = {
   deployment: singleServers({ isTls: true }),
   operations: [...smallRows("sse-c", CUSTOMER, CUSTOMER), {
+    name: "s3-tls-put-large",
+    title: "PUT of 8 MiB over TLS",
+    count: 15,
+    prepare: puts(8 * MiB),
+  }, {
     name: "s3-sse-c-put-large",
     title: "PUT of 8 MiB with SSE-C",
     count: 15,
