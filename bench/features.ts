@@ -22,7 +22,7 @@ export const benchmark: Benchmark = {
     scale: 1,
     rest: true,
   },
-  pages: { "bench/README.md": [caption, featuresTable] },
+  pages: { "bench/FEATURES.md": [caption, featuresTable] },
   async measure(run): Promise<string> {
     if (run.flags.count("rounds") % 2 !== 0) {
       throw new UsageError("--rounds must be even, so that no server goes first more often");

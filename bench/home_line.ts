@@ -14,7 +14,7 @@ import { requireProgram } from "./harness/peers.ts";
 import { medianOf, type Results } from "./harness/results.ts";
 import type { Benchmark, Run } from "./harness/run.ts";
 import { BUCKET, startZs3, type Subject } from "./harness/subject.ts";
-import { caption, formatNumber, markdownTable } from "./harness/tables.ts";
+import { formatNumber, markdownTable } from "./harness/tables.ts";
 import { memoryMb } from "./harness/usage.ts";
 import { rcloneRemote, startQuiet } from "./replication/setup.ts";
 
@@ -53,7 +53,6 @@ export const benchmark: Benchmark = {
     delay: 80,
     disconnect: 60,
   },
-  pages: { "bench/README.md": [caption, comparisonTable] },
   async measure(run): Promise<string> {
     const contestants = run.flags.select<Contestant>([
       ...run.builds.flatMap((build) =>

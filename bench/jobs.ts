@@ -4,14 +4,12 @@ import { BUILD_FLAGS } from "./harness/builds.ts";
 import { PEER_NAMES, requireProgram } from "./harness/peers.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { findServers } from "./harness/servers.ts";
-import { caption } from "./harness/tables.ts";
 import { JOBS, withUploads, writeFiles } from "./jobs/jobs.ts";
 import { runRound } from "./jobs/run_jobs.ts";
-import { memoryTable, ratioTable, resultTables, secondsTable } from "./jobs/tables.ts";
+import { memoryTable, resultTables } from "./jobs/tables.ts";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", servers: ["zs3", ...PEER_NAMES].join(), rounds: 4, scale: 1 },
-  pages: { "bench/README.md": [caption, secondsTable, ratioTable] },
   async measure(run): Promise<string> {
     const jobs = withUploads(run.flags.select(JOBS));
     const scale = run.flags.positive("scale");

@@ -1,16 +1,14 @@
 /** Measures the console's grid of photos: its first screen, and the browser while it scrolls. */
 
 import puppeteer, { type Page } from "puppeteer-core";
-import { UsageError } from "../src/server/config/usage_error.ts";
 import { launchOptions } from "../tests/support/clients/browser.ts";
 import { withPreview } from "../tests/support/clients/exif.ts";
 import { BUILD_FLAGS } from "./harness/builds.ts";
 import { delay } from "./harness/delay.ts";
-import { divideRounds, medianOf, type Results, type Sample, valuesOf } from "./harness/results.ts";
+import type { Sample } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { signIn } from "./harness/sign_in.ts";
 import { BUCKET, startZs3, type Subject } from "./harness/subject.ts";
-import { caption, formatNumber, formatRatios, markdownTable } from "./harness/tables.ts";
 
 const ORIGINALS = 4;
 const SAMPLE_MS = 250;
@@ -21,18 +19,6 @@ const PHONE = { width: 390, height: 780, isMobile: true, hasTouch: true };
 const MOBILE_LINE = { latency: 50, downloadThroughput: 2.5e6, uploadThroughput: 2.5e6 };
 /** The time after a screen has filled during which further downloads still count. */
 const AFTER_FILL_MS = 1000;
-/** The name of `--before` in the results. The pages would omit a server named "before". */
-const BASELINE = "baseline";
-
-/** Each row has a title, a measurement, a field, and the highest ratio that meets the target. */
-const ROWS = [
-  ["First screen of a desktop: MB", "desktop", "downloadedMb", 0.05],
-  ["First screen of a phone: MB", "phone", "downloadedMb", 0.05],
-  ["First screen of a phone: seconds", "phone", "seconds", 0.1],
-  ["Scrolling: the browser's peak MB", "scrolling", "peakMb", 1],
-  ["Scrolling: median frame time in ms", "scrolling", "frameMs", 1],
-  ["Scrolling: p99 frame time in ms", "scrolling", "frameP99Ms", 1],
-] as const;
 
 /** Draws a noisy JPEG in the browser. With a width of 4,000 pixels, it has almost 4 MB. */
 const DRAW_PHOTO = `(async (hue, width, quality) => {
@@ -70,17 +56,13 @@ const IS_FILLED = `document.querySelector(".tiles img") && !document.querySelect
 export const benchmark: Benchmark = {
   // Each of the `stops` scrolls through its share of the folder, and waits for the thumbnails.
   flags: { ...BUILD_FLAGS, rounds: 1, photos: 5000, stops: 16 },
-  pages: { "bench/README.md": [caption, targetsTable] },
-  async measure(run): Promise<string> {
-    if (run.flags.isOn("record") && run.builds.length === 1) {
-      throw new UsageError("--record needs --before, because the targets are ratios");
-    }
+  async measure(run): Promise<void> {
     const photos = run.flags.count("photos");
     const stops = run.flags.count("stops");
     const originals = await drawPhotos();
     run.details = { photoBytes: originals[0]?.length };
     await run.interleave(run.builds, async (build, dir) => {
-      const name = build.name === "before" ? BASELINE : build.name;
+      const { name } = build;
       writePhotos(dir, originals, photos);
       const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
       const { port } = listener.addr;
@@ -101,7 +83,6 @@ export const benchmark: Benchmark = {
         run.report(name, measurement, await measure(page));
       }
     });
-    return targetsTable(run.results);
   },
 };
 
@@ -138,20 +119,6 @@ async function measureScrolling(page: Page, photos: number, stops: number): Prom
   let peakMb = 0;
   while (!await Promise.race([work, delay(SAMPLE_MS)])) peakMb = Math.max(peakMb, await readMb());
   return { listMb, peakMb, finalMb: await readMb(), ...await work };
-}
-
-function targetsTable(results: Results): string {
-  const rows = ROWS.map(([title, name, field, ratioMax]) => {
-    const values = (server: string) => valuesOf(results, server, name, field);
-    return [
-      title,
-      ...["zs3", BASELINE].map((server) => formatNumber(medianOf(results, server, name, field))),
-      formatRatios(divideRounds(values("zs3"), values(BASELINE))),
-      `at most ${ratioMax.toFixed(2)}`,
-    ];
-  });
-  const baseline = results.versions["before"] ?? BASELINE;
-  return markdownTable([["Measurement", "zs3", baseline, "Ratio", "Target"], ...rows]);
 }
 
 /** Returns photos of 12 megapixels, each with a preview of 512 pixels. */

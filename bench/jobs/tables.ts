@@ -49,7 +49,7 @@ export function memoryTable(run: Results): string {
 }
 
 /** Shows seconds and CPU seconds for every server. */
-export function secondsTable(run: Results): string {
+function secondsTable(run: Results): string {
   const servers = serversOf(run);
   const cell = (server: string, job: string) =>
     `${format(medianOf(run, server, job, "seconds"))} ` +
@@ -65,7 +65,7 @@ export function secondsTable(run: Results): string {
 }
 
 /** Shows the speed of zs3 relative to each baseline: the median and the range of the rounds. */
-export function ratioTable(run: Results): string {
+function ratioTable(run: Results): string {
   const baselines = findBaselines(run);
   const cell = (job: string, { servers }: Baseline) =>
     formatRatios(

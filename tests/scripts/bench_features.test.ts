@@ -19,7 +19,7 @@ const INTERFACES = [
   "console",
   "cluster",
 ];
-const PAGE = Deno.readTextFileSync(new URL("../../bench/README.md", import.meta.url));
+const PAGE = Deno.readTextFileSync(new URL("../../bench/FEATURES.md", import.meta.url));
 
 /** Returns the table of one round, given each server's CPU time by row. */
 function tableOf(servers) {

@@ -24,7 +24,7 @@ import { POSIX_ONLY } from "../support/platform.ts";
 
 const MARKER = "<!-- Written by deno task bench jobs --record -->\n\n";
 const readFile = (path: string) => Deno.readTextFileSync(new URL(`../../${path}`, import.meta.url));
-const RECORDED = JSON.parse(readFile("bench/results/jobs.json"));
+const RECORDED = JSON.parse(readFile("bench/results/sdk.json"));
 
 /** Returns the tables for a run of the delete job, given each server's seconds per round. */
 function tablesOf(seconds: Record<string, number[]>) {
@@ -54,15 +54,20 @@ Deno.test("the READMEs show the recorded runs", async () => {
   }
   assertEquals(
     checked,
-    new Set(["README.md", "bench/README.md", "src/cluster/postgres/README.md"]),
+    new Set([
+      "README.md",
+      "bench/README.md",
+      "bench/FEATURES.md",
+      "src/cluster/postgres/README.md",
+    ]),
   );
 });
 
 Deno.test("a baseline is printed, but does not change the pages", () => {
   const { before: _, ...rounds } = RECORDED.rounds;
   const results = { ...RECORDED, rounds: { before: rounds.zs3, ...rounds } };
-  const generators = jobs.pages["bench/README.md"];
-  assertMatch(resultTables(results), /the baseline/);
+  const generators = sdk.pages["bench/README.md"];
+  assertMatch(tablesOf({ before: [2], zs3: [1] }), /the baseline/);
   assertEquals(
     generateBlocks(generators, results),
     generators.map((generate) => generate({ ...results, rounds })),
@@ -78,10 +83,9 @@ Deno.test("a cluster's speed and CPU time are divided by those of its baseline",
 });
 
 Deno.test("the README shows zs3 without syncs next to versitygw", () => {
-  const results = JSON.parse(readFile("bench/results/sdk.json"));
-  const rounds = sdk.flags.servers.split(",").map((server) => [server, results.rounds.zs3]);
+  const rounds = sdk.flags.servers.split(",").map((server) => [server, RECORDED.rounds.zs3]);
   const [, table] = generateBlocks(sdk.pages["README.md"], {
-    ...results,
+    ...RECORDED,
     rounds: Object.fromEntries(rounds),
   });
   assertMatch(table, /^\| Operations per second +\| zs3 +\| MinIO +\| zs3, relaxed \| versitygw /);
