@@ -1,7 +1,7 @@
 /**
  * Runs one tier of the tests in concurrent processes, and prints a short report.
  *
- *     deno run -A scripts/test.ts quick|all|node|platform|soak [OPTION...] [PATH_PREFIX...]
+ *     deno run -A scripts/test.ts quick|all|soak [OPTION...] [PATH_PREFIX...]
  *
  * The output of a process is shown only if it fails. tests/README.md describes the options.
  */
@@ -92,7 +92,7 @@ async function runTier(files: readonly string[], run: Run): Promise<number> {
   if (Deno.build.os !== "windows") await Deno.chmod(shared.path, 0o755);
   // A sample may not reach every file, so it takes them in a random order.
   const times = run.endMs === undefined
-    ? readTimes(run.tierName)
+    ? readTimes(run.tier.timesSection)
     : Object.fromEntries(files.map((file) => [file, Math.random()]));
   const batches = planProcesses(files, run.tier, times);
   printOut(`Running ${files.length} test files in ${batches.length} processes.`);
@@ -163,7 +163,7 @@ async function runBatch(
 function saveResult({ files, failed, marks, cpuSeconds }: Result, run: Run): void {
   if (failed > 0) return;
   if (run.recordsTimes && cpuSeconds !== undefined) {
-    recordTimes(run.tierName, splitTime(files, marks, cpuSeconds));
+    recordTimes(run.tier.timesSection, splitTime(files, marks, cpuSeconds));
   }
   if (run.progressFile !== undefined) {
     Deno.writeTextFileSync(run.progressFile, `${files.join("\n")}\n`, { append: true });

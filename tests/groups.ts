@@ -1,7 +1,10 @@
 /**
- * Assigns the test files to CI's groups. `.ci/run` always runs `core`, and one other group.
- * `.ci/install_clients` lists the programs of each group.
+ * Divides the tier `all` among CI's jobs, by the programs that they need and by their duration.
+ * `.ci/run` always runs `quick`, `core` and one other group. `.ci/install_clients` lists the
+ * programs of each group.
  */
+
+import { TIERS } from "./tiers.ts";
 
 const inFolder = (folder: string, ...names: string[]): string[] =>
   names.map((name) => `${folder}/${name}`);
@@ -31,25 +34,25 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
       "website",
     ),
   ],
-  minio: inFolder("clients", "mc", "minio_", "remote_", "replication_"),
-  applications: ["clients/"],
-  // This group also adds the releases before the last one to the upgrade tests in `core`.
-  releases: inFolder(
-    "e2e/upgrades",
-    "cache_upgrade",
-    "released_node",
-    "replication_upgrade",
-    "stopped_upgrade",
-  ),
-  // No break depends on these long files.
-  simulations: [
-    "copies/setting_up/replication_year",
-    "copies/setting_up/replication_cost",
-    "sim/mutations",
-    "sim/version_races",
+  clients: [
+    "clients/",
+    ...inFolder("copies/providers", "encrypted_targets", "interrupted_uploads", "provider"),
   ],
-  // This group also runs the tier `node`, ARM and Wine.
-  systems: ["e2e/http/", "e2e/threads/"],
+  // No break depends on these files. This group also adds the releases before the last one to the
+  // upgrade tests in `core`.
+  history: [
+    ...inFolder(
+      "e2e/upgrades",
+      "cache_upgrade",
+      "released_node",
+      "replication_upgrade",
+      "stopped_upgrade",
+    ),
+    ...inFolder("copies/setting_up", "replication_cost", "replication_year"),
+    ...inFolder("sim", "mutations", "version_races"),
+  ],
+  // This group also runs ARM and Wine.
+  systems: ["e2e/http/", "e2e/threads/", "node_listener/"],
 };
 
 /** The path prefixes of the sources that each group tests. The first match decides. */
@@ -63,12 +66,13 @@ export const SOURCES: Readonly<Record<string, readonly string[]>> = {
     "pyproject.toml",
     "src/server/library/",
   ],
-  releases: ["tests/fixtures/", "src/copies/replication/format/"],
+  history: ["tests/fixtures/", "src/copies/replication/"],
   clusters: ["src/cluster/"],
   files: inFolder("src", "standalone/", "base/disk/", "jobs/alerts/", "server/metrics/"),
-  minio: inFolder("src", "api/minio/", "cli/mc/", "copies/minio_drives/", "copies/remote/"),
-  applications: inFolder("src", "api/s3/", "api/auth/", "api/localstack/"),
-  simulations: ["src/copies/replication/"],
+  clients: [
+    ...inFolder("src/api", "s3/", "auth/", "localstack/", "minio/"),
+    ...inFolder("src", "cli/mc/", "copies/minio_drives/", "copies/remote/"),
+  ],
   systems: inFolder("src", "base/http/", "server/ports/", "server/workers/"),
 };
 
@@ -78,7 +82,7 @@ export const SOURCES: Readonly<Record<string, readonly string[]>> = {
  */
 export function chooseGroup(changedPaths: readonly string[], turn: number): string {
   const owners = changedPaths.map((path) =>
-    findOwner(SOURCES, path) ?? groupOf(path.replace(/^tests\//, ""))
+    findOwner(SOURCES, path) ?? findOwner(GROUPS, path.replace(/^tests\//, ""))
   );
   const countOf = (name: string): number => owners.filter((owner) => owner === name).length;
   const names = Object.keys(GROUPS).filter((name) => name !== "core");
@@ -87,9 +91,9 @@ export function chooseGroup(changedPaths: readonly string[], turn: number): stri
   return leaders[turn % leaders.length] ?? "core";
 }
 
-/** Takes a path relative to this folder. */
+/** Returns `quick` or a name in `GROUPS`. Takes a path relative to this folder. */
 export function groupOf(file: string): string {
-  return findOwner(GROUPS, file) ?? "core";
+  return TIERS.quick?.includes(file) ? "quick" : findOwner(GROUPS, file) ?? "core";
 }
 
 function findOwner(table: typeof GROUPS, path: string): string | undefined {

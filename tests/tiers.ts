@@ -1,16 +1,7 @@
 /** Assigns each test file to tiers, by its folder and by the line `// Tags: …` at its top. */
 
 /** tests/README.md describes the tags. */
-const TAGS = [
-  "quick",
-  "slow",
-  "soak",
-  "soak-only",
-  "node",
-  "platform",
-  "platform-only",
-  "own-process",
-] as const;
+const TAGS = ["slow", "soak", "soak-only", "own-process"] as const;
 type Tag = typeof TAGS[number];
 
 /** The folders that mirror the layers of the source. */
@@ -25,8 +16,18 @@ const LAYERS = [
   "standalone/",
   "store/",
 ];
-/** The folders of the quick tier, which needs no other program. */
-const QUICK = [...LAYERS, "console/", "scripts/"];
+/** The paths of the quick tier, which needs no other program. */
+const QUICK = [
+  ...LAYERS,
+  "console/",
+  "scripts/",
+  "breaks/list.test.ts",
+  "contract/file_store.test.ts",
+  "contract/program_model.test.ts",
+  "e2e/cluster/cluster_smoke.test.ts",
+  "e2e/commands/smoke.test.ts",
+  "sim/quick.test.ts",
+];
 
 /**
  * Below these paths, the files of one folder run in one process, except the slow ones. Loading and
@@ -46,6 +47,8 @@ export interface Tier {
   /** Decides by the path of a test file, relative to this folder. */
   includes(file: string): boolean;
   readonly environment: Readonly<Record<string, string>>;
+  /** The section of cpu_times.json that has the times of the tier's files. */
+  readonly timesSection: "all" | "soak";
   /** The number of files in `BATCHED` that share a process. The default is one. */
   readonly batchFilesMax?: number;
   /** The time after which one test process counts as hung. */
@@ -56,10 +59,9 @@ const isIn = (paths: readonly string[], file: string): boolean =>
   paths.some((path) => file.startsWith(path));
 
 const isSlow = (file: string): boolean =>
-  file.startsWith("cluster/postgres/") || hasTag(file, "slow");
+  file.startsWith("cluster/postgres/") || hasTag(file, "slow", "soak-only");
 
-const isQuick = (file: string): boolean =>
-  hasTag(file, "quick") || (isIn(QUICK, file) && !isSlow(file));
+const isQuick = (file: string): boolean => isIn(QUICK, file) && !isSlow(file);
 
 /** Returns whether the file has any of `wanted`. Throws if it has an unknown tag. */
 function hasTag(file: string, ...wanted: Tag[]): boolean {
@@ -83,7 +85,8 @@ export function planProcesses(
     const mayShare = !hasTag(file, "own-process");
     const isShared = mayShare && isIn(SHARED_PROCESS, file) && !isSlow(file);
     const isBatched = mayShare && !isShared && isIn(BATCHED, file);
-    const name = isShared || isBatched ? file.replace(/[^/]+$/, "") : file;
+    const folder = file.replace(/[^/]+$/, "");
+    const name = isShared ? `shared ${folder}` : isBatched ? folder : file;
     const batches = batchesByName.get(name) ?? [];
     const last = batches.at(-1) ?? [];
     const hasRoom = last.length < batchFilesMax && secondsOf([...last, file]) <= BATCH_SECONDS_MAX;
@@ -94,27 +97,18 @@ export function planProcesses(
 }
 
 export const TIERS: Readonly<Record<string, Tier>> = {
-  quick: { includes: isQuick, environment: {}, processTimeoutMinutes: 15 },
+  quick: { includes: isQuick, environment: {}, timesSection: "all", processTimeoutMinutes: 15 },
   all: {
-    includes: (file) => !isQuick(file) && !hasTag(file, "soak-only", "platform-only"),
+    includes: (file) => !hasTag(file, "soak-only"),
     environment: {},
+    timesSection: "all",
     batchFilesMax: 8,
     processTimeoutMinutes: 40,
-  },
-  node: {
-    includes: (file) => hasTag(file, "node"),
-    environment: { ZS3_TEST_HTTP: "node" },
-    batchFilesMax: 8,
-    processTimeoutMinutes: 40,
-  },
-  platform: {
-    includes: (file) => hasTag(file, "platform", "platform-only"),
-    environment: {},
-    processTimeoutMinutes: 10,
   },
   soak: {
     includes: (file) => hasTag(file, "soak", "soak-only"),
     environment: { ZS3_TEST_EXHAUSTIVE: "1", ZS3_TEST_SECONDS: "120" },
+    timesSection: "soak",
     // The 40 nights take over 20 minutes of CPU time, and share the cores with three other files.
     processTimeoutMinutes: 120,
   },

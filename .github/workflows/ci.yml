@@ -16,15 +16,13 @@ jobs:
       matrix:
         parts:
           - checks quick
-          - core releases # The second group extends the upgrade tests of the first.
+          - core history # The second group extends the upgrade tests of the first.
           - build-tools
           - packaging
           - clusters
           - files
           - browsers
-          - minio
-          - applications
-          - simulations
+          - clients
           - systems
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -20,7 +20,8 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.10
-      - run: deno run -A scripts/test.ts platform
+      - run: xargs deno task test:all <.ci/platform_tests.txt
+        shell: bash
 
   # This tier is developed on Linux, so here it reports failures without blocking a release.
   quick:

@@ -7,19 +7,19 @@ type Times = Record<string, number>;
 const TESTS = new URL("../../tests/", import.meta.url);
 const FILE = new URL("cpu_times.json", TESTS);
 
-/** Returns the times of a tier, by the path of each file below `tests`. */
-export function readTimes(tier: string): Times {
-  return readAll()[tier] ?? {};
+/** Returns the times of a section, by the path of each file below `tests`. */
+export function readTimes(section: string): Times {
+  return readAll()[section] ?? {};
 }
 
 /** Updates the times of some files, and forgets the files that no longer exist. */
-export function recordTimes(tier: string, measured: Times): void {
+export function recordTimes(section: string, measured: Times): void {
   const all = readAll();
-  const entries = Object.entries({ ...all[tier], ...measured })
+  const entries = Object.entries({ ...all[section], ...measured })
     .filter(([file]) => existsSync(new URL(file, TESTS)))
     .map(([file, seconds]): [string, number] => [file, Math.round(seconds * 10) / 10])
     .sort(([a], [b]) => a < b ? -1 : 1);
-  all[tier] = Object.fromEntries(entries);
+  all[section] = Object.fromEntries(entries);
   Deno.writeTextFileSync(FILE, `${JSON.stringify(all, undefined, 2)}\n`);
 }
 

@@ -1,5 +1,3 @@
-// Tags: quick
-
 /** Keeps the list of breaks complete and current, without running any of them. */
 
 import { assert, assertEquals } from "@std/assert";
@@ -34,10 +32,7 @@ Deno.test("every break still applies to the source", () => {
 Deno.test("every break names a file that CI always runs", () => {
   for (const { name, caughtBy: [test] } of BREAKS) {
     assert(Deno.statSync(new URL(`../${test}`, import.meta.url)).isFile);
-    assert(
-      TIERS.quick.includes(test) || (TIERS.all.includes(test) && groupOf(test) === "core"),
-      name,
-    );
+    assert(TIERS.all.includes(test) && ["quick", "core"].includes(groupOf(test)), name);
   }
 });
 

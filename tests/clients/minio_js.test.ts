@@ -1,5 +1,3 @@
-// Tags: node
-
 /** Tests MinIO's JavaScript client. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";

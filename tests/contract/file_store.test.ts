@@ -1,5 +1,3 @@
-// Tags: quick
-
 /** Runs the ObjectStore contract on plain files. other_disks_store.test.ts covers `relaxed`. */
 
 import { openTemporaryStore } from "../support/stores/temporary_store.ts";

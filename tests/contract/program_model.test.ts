@@ -1,4 +1,3 @@
-// Tags: quick
 /** Checks that the model of the random programs refutes wrong histories. */
 
 import { assertEquals, assertThrows } from "@std/assert";

@@ -1,5 +1,3 @@
-// Tags: node
-
 /**
  * Tests that thousands of stalled clients do not affect other clients, and leak nothing when they
  * disconnect.

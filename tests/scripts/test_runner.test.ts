@@ -21,6 +21,19 @@ Deno.test("every prefix of a group selects a file that CI runs", () => {
   }
 });
 
+Deno.test("the tier all has the quick tier, and every file that it lacks is in the soak tier", () => {
+  const others = FILES.filter((file) => !TIERS.all.includes(file));
+  assertEquals(others.filter((file) => TIERS.quick.includes(file)), []);
+  assertEquals(others.filter((file) => !TIERS.soak.includes(file)), []);
+});
+
+Deno.test("the list for Windows and macOS names files of the tier all", () => {
+  const list = Deno.readTextFileSync(new URL("../.ci/platform_tests.txt", TESTS));
+  for (const path of list.trim().split(/\s+/)) {
+    assert(TIERS.all.includes(path.replace(/^tests\//, "")), path);
+  }
+});
+
 Deno.test("the changed paths choose the extra group, and otherwise all groups take turns", () => {
   const others = Object.keys(GROUPS).slice(1);
   const choices = (...paths) => [...new Set(others.map((_, turn) => chooseGroup(paths, turn)))];
@@ -48,6 +61,12 @@ Deno.test("the longest processes start first, and a long file shares its process
   const plan = (times) => planProcesses([fuzz, kill, stalls], TIERS.all, times);
   assertEquals(plan({ [fuzz]: 5, [kill]: 5, [stalls]: 100 }), [[stalls], [fuzz, kill]]);
   assertEquals(plan({}), [[fuzz, kill, stalls]]);
+});
+
+Deno.test("a slow file does not join the process of its folder's quick files", () => {
+  const files = FILES.filter((file) => file.startsWith("copies/checking/"));
+  const [quick] = planProcesses(files.filter(TIERS.quick.includes), TIERS.quick, {});
+  assert(planProcesses(files, TIERS.all, {}).some((batch) => batch.join() === quick.join()));
 });
 
 Deno.test("the files of a process share the time in which it loaded them", () => {

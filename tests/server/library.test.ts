@@ -1,5 +1,3 @@
-// Tags: platform
-
 /** Tests the library in Deno. tests/e2e/packaging/package.test.ts tests it in Node.js. */
 
 import { existsSync } from "node:fs";

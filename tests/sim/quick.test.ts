@@ -1,5 +1,3 @@
-// Tags: quick
-
 /** The seeds of the quick tier: three nodes under every kind of fault. */
 
 import { testSeeds } from "./seeds.ts";

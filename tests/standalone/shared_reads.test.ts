@@ -1,5 +1,3 @@
-// Tags: quick
-
 /** Tests the reads that steps share to save system calls. */
 
 import { assert, assertEquals, assertLess } from "@std/assert";

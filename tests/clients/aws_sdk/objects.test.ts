@@ -1,5 +1,3 @@
-// Tags: node
-
 /**
  * Tests objects, metadata, conditions, ranges, copies and listings with the AWS SDK for JavaScript.
  */

@@ -1,5 +1,3 @@
-// Tags: node
-
 /**
  * Tests presigned URLs and POST forms from the AWS SDK for JavaScript, used without credentials.
  */

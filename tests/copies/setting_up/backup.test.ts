@@ -1,4 +1,4 @@
-// Tags: slow, platform
+// Tags: slow
 
 /**
  * Tests how `zs3 backup` handles its target directory and a cluster node's data.

@@ -1,5 +1,3 @@
-// Tags: quick, node
-
 /** Three real nodes on loopback, as the quick tier's check that a cluster works end to end. */
 
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";

@@ -1,5 +1,3 @@
-// Tags: platform
-
 /** Tests the output and exit codes for help, version and command-line errors. */
 
 import { assertEquals, assertMatch } from "@std/assert";

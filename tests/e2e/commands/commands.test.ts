@@ -1,5 +1,3 @@
-// Tags: platform
-
 /** Tests `check`, `index` and `import` on a data directory that a server has written. */
 
 import {

@@ -1,5 +1,3 @@
-// Tags: node
-
 /** Tests the links that `zs3 share` gets from a server. The tests of caches cover clusters. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";

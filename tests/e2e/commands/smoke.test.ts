@@ -1,5 +1,3 @@
-// Tags: quick
-
 /**
  * A minimal test with a single startup, for emulated machines where a startup takes 30 seconds
  * (`.ci/check_arm`).

@@ -1,5 +1,3 @@
-// Tags: platform-only
-
 /**
  * Passes every kind of path in the system's own notation, with a space and a non-ASCII letter. On
  * Windows that means a drive letter and backslashes. This is the smoke test for other systems.

@@ -1,5 +1,3 @@
-// Tags: node
-
 /** Tests `Expect: 100-continue`, which botocore sends with every upload, even an empty one. */
 
 import { GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";

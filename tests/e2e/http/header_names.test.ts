@@ -1,5 +1,3 @@
-// Tags: node
-
 /** Tests the case of response header names on the wire, because some clients are case-sensitive. */
 
 import {

@@ -1,4 +1,4 @@
-// Tags: soak, node, platform, own-process
+// Tags: soak, own-process
 
 /** Runs the ObjectStore contract over HTTP against the real program and a real disk. */
 

@@ -1,5 +1,3 @@
-// Tags: node
-
 /**
  * Tests that shutdown finishes in-flight requests, preserves stored data and takes bounded time.
  */

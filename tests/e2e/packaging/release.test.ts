@@ -71,7 +71,10 @@ Deno.test("on Windows and macOS, only the quick tier may fail without blocking",
   }
   assertEquals(tolerated, ["platform: deno run -A scripts/test.ts quick"]);
   const { platform, quick } = await jobsOf("platform");
-  assertEquals(platform.steps.at(-1), { run: "deno run -A scripts/test.ts platform" });
+  assertEquals(platform.steps.at(-1), {
+    run: "xargs deno task test:all <.ci/platform_tests.txt",
+    shell: "bash",
+  });
   const [tier, report] = quick.steps.slice(-2);
   assertEquals(tier["timeout-minutes"] < quick["timeout-minutes"], true);
   assertEquals(report.if, `steps.${tier.id}.outcome == 'failure'`);

@@ -1,4 +1,4 @@
-// Tags: soak, node
+// Tags: soak
 
 /** Tests the default threads of an eight-core machine, with clients that never retry. */
 

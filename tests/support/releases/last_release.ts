@@ -27,7 +27,7 @@ export function releasesSince(first: Version): Version[] {
   return VERSIONS.slice(VERSIONS.indexOf(first));
 }
 
-/** Returns whether to test against a release. CI tests the earlier ones in the group `releases`. */
+/** Returns whether to test against a release. CI tests the earlier ones in the group `history`. */
 export function isTestedRelease(version: Version): boolean {
   return Deno.env.get("ZS3_TEST_RELEASES") !== "last" || version === LAST_RELEASE;
 }
