@@ -46,7 +46,8 @@ async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number 
       return (await import("./commands/doctor_command.ts")).examine(loaded, print, style);
     case "status": {
       const { readSettledStatus, showStatus } = await import("./commands/status_command.ts");
-      return showStatus(await readSettledStatus(config), isJson, print, style);
+      const { status, url } = await readSettledStatus(config);
+      return showStatus(status, isJson, print, style, url);
     }
     case "scrub":
       return startScrub(config);

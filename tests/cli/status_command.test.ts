@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
 
 const NODE = { id: "0123456789", address: "a:1", silentSeconds: 4, missingCopies: null };
@@ -79,7 +79,8 @@ Deno.test("zs3 status invents no figures for an old scrub or a target in an unkn
   const lines: string[] = [];
   showStatus({ problems: [], scrub, replication: [target] }, false, (line) => lines.push(line));
   assertEquals(lines.slice(2, 4).map((line) => line.trim()), [
-    "last scrub ended B: 5 bytes read, 0 problems found (the number of verified items is unknown)",
+    "the last check of all data for damage ended B: 5 bytes read, 0 problems found " +
+    "(the number of verified items is unknown)",
     "replication of b to u  unknown",
   ]);
 });
@@ -98,4 +99,36 @@ Deno.test("zs3 status omits idle jobs, and shows local times except in problems"
     "job busy  last run 2027-01-02 15:04  3 waiting",
     `! since ${lastRun}`,
   ]);
+});
+
+function show(status, url?: string): string[] {
+  const lines: string[] = [];
+  showStatus({ problems: [], ...status }, false, (line) => lines.push(line.trim()), undefined, url);
+  return lines;
+}
+
+Deno.test("zs3 status shows the address also of a server that reports no data directory", () => {
+  assertEquals(show({}, "https://nas:9000")[1], "address https://nas:9000");
+});
+
+Deno.test("zs3 status says what the scrub, the sums and a copy without a past mean", () => {
+  const running = { percent: 40, bytes: 5, found: 0 };
+  const scrub = (fields) => ({
+    scrub: { running: null, lastPass: null, nextPass: null, ...fields },
+  });
+  const target = { bucket: "b", url: "u", state: "unknown", rules: [] };
+  for (
+    const [status, shown] of [
+      [scrub({ nextPass: "T" }), /^the first check of all data for damage starts T$/m],
+      [scrub({}), /^no check of all data for damage is scheduled: zs3 scrub starts one$/m],
+      [scrub({ running }), /^the check of all data for damage is at 40%: 5 bytes read/m],
+      [scrub({ running, nextPass: "T" }), /^the next check of all data for damage starts T$/m],
+      [{ bytesWithoutSums: 2e9 }, /^2.0 GB of files still lack the checksums that verify down/m],
+      [{ replication: [target] }, /^the copy of b in u keeps no history of replaced or deleted/m],
+    ]
+  ) {
+    const text = show(status).join("\n");
+    assertMatch(text, shown);
+    assertEquals(text.match(/(?<!zs3 )scrub|piece sums|no past/), null);
+  }
 });

@@ -18,6 +18,8 @@ import type { TargetReport } from "../../copies/replication/sync/target_report.t
  */
 export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly version: string;
+  /** The absolute path of the data directory of the server or node that answers. */
+  readonly dataDir?: string;
   readonly buckets?: number;
   /** The age of the totals, or null until they have been counted. Absent with `--index`. */
   readonly countedAgeSeconds?: number | null;

@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { COMMAND_HEADER } from "../../api/admin/admin_request.ts";
+import type { Status } from "../../api/admin/status.ts";
 import { parseXml } from "../../api/protocol/xml_reader.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import { S3Error, unlessThrown } from "../../base/errors.ts";
@@ -26,7 +27,14 @@ interface ServerRequest {
   readonly isStreamed?: boolean;
 }
 
+export interface StatusAnswer {
+  readonly url: string;
+  readonly status: Partial<Status>;
+}
+
 interface ServerResponse {
+  /** The scheme, host and port that answered. */
+  readonly url: string;
   readonly status: number;
   readonly text: string;
   readonly stream?: AsyncIterable<string>;
@@ -47,6 +55,12 @@ export async function callAdminEndpoint<Answer = JsonObject>(
   timeoutMs?: number,
 ): Promise<Answer> {
   return JSON.parse((await ask(config, path, { method, body, timeoutMs })).text);
+}
+
+/** Returns the server's status, and the URL at which it answered. Throws StartError. */
+export async function readStatus(config: Config): Promise<StatusAnswer> {
+  const { text, url } = await ask(config, "/_zs3/status", { method: "GET" });
+  return { url, status: JSON.parse(text) };
 }
 
 /** Posts `fields` as JSON to an endpoint below `/_zs3/`, as `callAdminEndpoint` does. */
@@ -152,7 +166,7 @@ export async function sendToServer(
   for (const url of bases.map((origin) => new URL(path, origin))) {
     const request = await sign(url);
     try {
-      return await send({ ...request, isLocal });
+      return { ...await send({ ...request, isLocal }), url: url.origin };
     } catch (cause) {
       if (isCertificateError(cause)) {
         throw new StartError(
@@ -208,7 +222,7 @@ async function signHeaders(
  */
 export async function send(
   options: ServerRequest & { readonly isLocal: boolean },
-): Promise<ServerResponse> {
+): Promise<Omit<ServerResponse, "url">> {
   const { url, method, headers, isLocal, body, timeoutMs = IDLE_TIMEOUT_MS } = options;
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const sent = openRequest(url, { method, headers, rejectUnauthorized: !isLocal });

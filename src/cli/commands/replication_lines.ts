@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { ReportStyle } from "../../base/report_style.ts";
-import { problemLines, withLocalTimes } from "../problem_lines.ts";
+import { verdictLines, withLocalTimes } from "../problem_lines.ts";
 import { shell } from "../../base/shell.ts";
 import type { Omission } from "../../store/folder_tree.ts";
 import { alignColumns } from "../../base/one_line.ts";
@@ -18,6 +18,7 @@ import { describeLock } from "../../copies/remote/capabilities.ts";
 
 /** The number of buckets that one line names. `zs3 status --json` names all. */
 const NAMED_MAX = 50;
+const NO_PAST = "keeps no history of replaced or deleted files";
 
 export function listLines(overview: ReplicationOverview): string[] {
   const { targets, serverTargets, bucketsWithoutTarget } = overview;
@@ -44,7 +45,7 @@ export function listLines(overview: ReplicationOverview): string[] {
 }
 
 export function statusLines(overview: ReplicationOverview, style?: ReportStyle): string[] {
-  const { targets, serverTargets, bucketsWithoutTarget, problems } = overview;
+  const { targets, serverTargets, bucketsWithoutTarget } = overview;
   const heading = ["bucket", "target", "state", "waiting", "lag", "copied", "failed"];
   const rows = targets.map((target) => [
     target.bucket,
@@ -56,6 +57,7 @@ export function statusLines(overview: ReplicationOverview, style?: ReportStyle):
     String(target.failedObjects),
     describeCheck(target),
   ]);
+  const warnings = sharedDiskLines(targets);
   const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
   return [
     ...alignColumns([[...heading, "last check"], ...rows]),
@@ -63,12 +65,13 @@ export function statusLines(overview: ReplicationOverview, style?: ReportStyle):
       ...serverTargets.map((server) => describeServerTarget(server, style)),
       ...uncopiedLines(bucketsWithoutTarget, style),
       ...pastLines(targets, serverTargets, style),
-      ...sharedDiskLines(targets),
+
       ...searchLines(targets),
     ].map((line) => style?.isBrief ? withLocalTimes(line, "minute") : line),
     ...checkLines(overview),
     ...Array.from(notes, (note) => `last restore drill: ${note}`),
-    ...(problems.length === 0 ? ["nothing needs attention"] : problemLines(overview, style)),
+    ...warnings,
+    ...verdictLines(overview, warnings.length, style),
     ...targets.flatMap(({ bucket, failures }) =>
       failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`)
     ),
@@ -101,7 +104,7 @@ export function describeServerTarget(server: ServerTargetReport, style?: ReportS
 export function describeKeep(keepMs: number | undefined): string {
   return keepMs
     ? `replaced and deleted content is kept ${formatKeep(keepMs)}`
-    : "this copy keeps no past: add the target again with --keep=30d to change that";
+    : `this copy ${NO_PAST}: add the target again with --keep=30d to change that`;
 }
 
 export function describeShortening(past: Omit<KeptPast, "keepMs">, keepMs: number): string {
@@ -175,7 +178,7 @@ export function pastLines(
     const lock = describeLock(target ?? {}).map((line) => `  ${line}`);
     const name = `the copy of ${"bucket" in copy ? copy.bucket : "the server"} in ${url}`;
     const left = past?.bytes ? `, but still has ${describeSize(past)}` : "";
-    if (!keepMs || past === undefined) return [`${name} keeps no past${left}`, ...lock];
+    if (!keepMs || past === undefined) return [`${name} ${NO_PAST}${left}`, ...lock];
     const reach = past.reachesBackTo === null ? "" : `, and reaches back to ${past.reachesBackTo}`;
     const { storedBytes, removedBytes, deletedBuckets = [], otherBytes = 0 } = past;
     const keptBytes = deletedBuckets.reduce((sum, { bytes }) => sum + bytes, removedBytes);

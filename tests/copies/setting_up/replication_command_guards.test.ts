@@ -144,9 +144,13 @@ Deno.test("a mirror on the file system of its data is a warning, and no problem"
   await world.server.settle();
   const lines: string[] = [];
   const code = showStatus(await world.server.status(), false, (line) => lines.push(line));
-  for (const result of [added, await world.run("status"), { code, output: lines.join("\n") }]) {
+  const statuses = [await world.run("status"), { code, output: lines.join("\n") }];
+  for (const result of [added, ...statuses]) {
     assertMatch(result.output, warning);
     assertEquals(result.code, 0);
+  }
+  for (const { output } of statuses) {
+    assertMatch(output, /warning: .*\nnothing has failed, but see the warning above\n?$/);
   }
 });
 

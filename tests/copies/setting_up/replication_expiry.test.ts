@@ -511,9 +511,15 @@ Deno.test("the totals follow a move, and count what a mass change holds", async 
   const output = await world.run("add", "--all", `--to=${world.mirror}`, "--keep=off");
   assertMatch(output, /let its past expire again, .*: zs3 replication accept photos/);
   await world.settle("mass-change");
-  assertMatch(await world.run("status"), /keeps no past, but still has \d+ earlier objects of 2/);
+  assertMatch(
+    await world.run("status"),
+    /keeps no history of replaced or deleted files, but still has \d+ earlier objects of 2/,
+  );
   await world.run("accept");
-  await world.until(async () => /keeps no past$/m.test(await world.run("status")), "the expiry");
+  await world.until(
+    async () => /keeps no history of replaced or deleted files$/m.test(await world.run("status")),
+    "the expiry",
+  );
 });
 
 Deno.test("a moved file keeps its old name in a copy until the new one has arrived", async () => {

@@ -156,7 +156,7 @@ Deno.test("--keep changes an existing target, and is refused where it cannot wor
   assertMatch(await run("add", "photos", to, "--keep=7d"), /Only a mirror or a copy of the whole/);
   assertMatch(await run("add", "--all", to, "--keep=soon"), /--keep must be a duration.*or off/);
   await run("add", "--all", to, "--keep=off");
-  assertMatch(await run("status"), /keeps no past/);
+  assertMatch(await run("status"), /keeps no history of replaced or deleted files/);
   await run("add", "--all", to, "--keep=7d");
   await run("add", "--all", to);
   await run("remove", "--all");

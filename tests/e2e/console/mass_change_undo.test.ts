@@ -48,7 +48,7 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
   await server.settle();
   await step("a healthy status has one name for a copy, and one for its past", async () => {
     const output = await onTerminal("zs3 status");
-    assertMatch(output, /the copy of the server in \S+: current[^]*nothing needs attention/);
+    assertMatch(output, /the copy of the server in \S+: current[^]*nothing has failed/);
     assertNotMatch(output, /replication|earlier object/);
   });
 

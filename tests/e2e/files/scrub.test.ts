@@ -76,7 +76,7 @@ Deno.test("damage that the scrub finds is named and never served, but an edit is
   assertEquals(showStatus(await server.status(), false, (line) => lines.push(line)), 1);
   assertMatch(
     lines.join("\n"),
-    /last scrub ended 20.*, 3 problems found \(\d verified, \d not verified, 0 left out, 3 failed\)\n {2}next scrub at 20/,
+    /last check of all data for damage ended 20.*, 3 problems found \(\d verified, \d not verified, 0 left out, 3 failed\)\n {2}the next check of all data for damage starts 20/,
   );
   assertMatch(lines.join("\n"), /^! bkt\/rotten \(version .*\) is damaged: /m);
   const { text: metrics } = await server.send("GET", "/_zs3/metrics");

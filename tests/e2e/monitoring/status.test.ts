@@ -28,7 +28,11 @@ Deno.test("status reports on a standalone server", async () => {
   assertEquals(code, 0);
   assertMatch(
     stdout,
-    /^zs3 \S+\n {2}\d objects? of \d bytes in 1 bucket.*\n {2}.* left on the disk\n/,
+    /^zs3 \S+\n.*\n {2}\d objects? of \d bytes in 1 bucket.*\n {2}.* left on the disk\n/,
+  );
+  assertEquals(
+    stdout.split("\n")[1],
+    `  address ${program.url}, data directory ${program.dataDir}`,
   );
   assert(stdout.endsWith("\nnothing needs attention\n"), stdout);
   await (await fetch(`${program.url}/photos/a.txt`)).body?.cancel();
@@ -51,7 +55,7 @@ Deno.test("status accepts an untrusted certificate only from a local server", as
   await using program = await Program.start({ isTls: true });
   const { code, stdout, stderr } = await ask(program, "status");
   assertEquals(code, 0, stderr);
-  assertMatch(stdout, /nothing needs attention/);
+  assertMatch(stdout, /address https:\/\/127\.0\.0\.1:[^]*nothing needs attention/);
   // 127.1 reaches the same server, but is not recognized as a local address.
   const remote = await runProgram([
     "status",

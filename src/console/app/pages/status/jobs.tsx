@@ -25,7 +25,7 @@ const PURPOSES: Readonly<Record<string, string>> = {
   "scrub": "Starts a scrub when one is due",
   "object repair": "Restores damaged objects",
   "indexing": "Adds existing files to the index",
-  "hashing": "Hashes large files that were added by hand or have no piece sums",
+  "hashing": "Hashes large files that were added by hand or lack the checksums for downloads",
   "catalog sweep": "Removes expired rows from the index",
   "block scan": "Deletes unreferenced blocks",
   "block repair": "Restores missing copies",
