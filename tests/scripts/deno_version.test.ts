@@ -19,7 +19,7 @@ const PINS = {
   ".github/workflows/platform.yml": 2,
   ".github/workflows/release.yml": 1,
   ".github/workflows/smoke.yml": 1,
-  "README.md": 1,
+  "README.md": 3,
   "package.json": 8,
   "pyproject.toml": 2,
   "scripts/appliance/Dockerfile": 1,

@@ -7,6 +7,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { assert, assertEquals } from "@std/assert";
 import { describeReferences } from "../../scripts/reference_pages.ts";
 import { METRIC_GROUPS } from "../../src/server/metrics/descriptions.ts";
+import { matches } from "../support/transcripts.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 const read = (path) => Deno.readTextFileSync(new URL(path, ROOT));
@@ -66,6 +67,12 @@ Deno.test("the design decisions name every package that the program imports", ()
 Deno.test("the README links to every part of the manual's index", () => {
   const [, ...parts] = anchorsOf(read("src/manual/index.md"));
   assertEquals(read("README.md").match(/(?<=manual\/index\.md#)\w+/g), parts);
+});
+
+Deno.test("the README shows the start that the tutorial's test compares with the program", () => {
+  const [, shown] = /^```text\n(.*?)^```$/ms.exec(read("README.md"));
+  const [, tested] = /^\$ zs3\n.*\n([^]*?)^```$/m.exec(read("src/manual/tutorial.md"));
+  assert(matches(shown, tested), shown);
 });
 
 for (const [name, text] of Object.entries(describeReferences())) {
