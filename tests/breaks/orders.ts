@@ -606,7 +606,7 @@ export const ORDERS: readonly Break[] = [
   {
     name: "states expire before the horizon is stored",
     file: "copies/replication/sync/past_upkeep.ts",
-    change: ["await this.#writeRecord(storage).catch(() => past.hasNewCoverage = true);", ""],
+    change: ["await this.#writeRecord(storage).catch(() => noteCoverageDue(past));", ""],
     caughtBy: ["copies/setting_up/expiry_order.test.ts", "an expiry first stores its horizon"],
   },
   {
@@ -618,7 +618,7 @@ export const ORDERS: readonly Break[] = [
   {
     name: "a writable mirror drops expired content before it has the horizon",
     file: "copies/replication/sync/past_upkeep.ts",
-    change: ["await expire(expiry)?.catch", "await Promise.reject(new Error()).catch"],
+    change: ["await expire(expiry).catch", "await Promise.reject(new Error()).catch"],
     caughtBy: ["copies/setting_up/expiry_order.test.ts", "leaves the mirror writable"],
   },
 ];

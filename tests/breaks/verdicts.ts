@@ -351,7 +351,7 @@ export const VERDICTS: readonly Break[] = [
   {
     name: "verify accepts the history of an erased file",
     file: "copies/replication/verify/verify_batch.ts",
-    change: ["Boolean(destination.isSealed && target.keepMs)", "false"],
+    change: ["Boolean(isEncrypted(destination) && target.keepMs)", "false"],
     caughtBy: [
       "copies/checking/copy_verdict.test.ts",
       "the history of an erased file is not accepted",

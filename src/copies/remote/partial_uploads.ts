@@ -38,14 +38,20 @@ export interface PartialChunks extends UploadedVersion {
   sent?: { readonly count: number; readonly digest: string };
 }
 
+/** Owned by partial_uploads.ts. */
+export interface UploadRecord {
+  /** The uploads that are running or were interrupted. */
+  uploads?: readonly PartialUpload[] | undefined;
+}
+
 export class PartialUploads {
   readonly backoff = new FullBackoff(systemTimers);
-  readonly #state: { uploads?: readonly PartialUpload[] | undefined };
+  readonly #state: UploadRecord;
   readonly #saveState: () => Promise<void>;
 
   /** `saveState` makes `state` durable, which the owner also does every second. */
   constructor(
-    state: { uploads?: readonly PartialUpload[] | undefined },
+    state: UploadRecord,
     saveState = (): Promise<void> => Promise.resolve(),
   ) {
     this.#state = state;

@@ -191,7 +191,7 @@ export async function reportTargets(
     const asOf = isDated && { currentAsOf: new Date(unwatchedMs).toISOString() };
     const isWatched = isAlone && isScanned && unwatchedMs === undefined &&
       report.state === "current";
-    const sharesFileSystem = await sites.of(target).sharesFileSystem?.(bucket);
+    const sharesFileSystem = await sites.findMirror(target)?.sharesFileSystem(bucket);
     const facts = {
       ...(isWatched && { isWatched }),
       ...(sharesFileSystem && { sharesFileSystem }),

@@ -13,7 +13,8 @@ import { BucketSite } from "./bucket/bucket_site.ts";
 import { HostProbes } from "./bucket/host_probes.ts";
 import type { Finding } from "../../jobs/finding.ts";
 import type { BucketTarget, Destination } from "./targets/destination.ts";
-import { type Mirroring, MirrorSite, UNSUPPORTED_MIRROR } from "./mirror/mirror_site.ts";
+import { type Mirroring, MirrorSite } from "./mirror/mirror_site.ts";
+import { UNSUPPORTED_MIRROR } from "./mirror/unsupported_mirror.ts";
 import { HistorySite } from "./server/history_site.ts";
 import { type ServerTarget, serverUrlOf } from "./targets/server_target.ts";
 import type { ServerSite, Site, SiteContext } from "./targets/site.ts";
@@ -49,7 +50,7 @@ export class Sites implements AsyncDisposable {
 
   /** Returns the problems of the disks of those mirrors. */
   listDiskProblems(): Problem[] {
-    return this.directories.flatMap((url) => this.ofServer({ url }).findDiskProblem?.() ?? []);
+    return this.directories.flatMap((url) => this.findMirror({ url })?.findDiskProblem() ?? []);
   }
 
   /** Returns the site of a bucket's target. */
@@ -72,6 +73,12 @@ export class Sites implements AsyncDisposable {
       const isConfigured = declared.some((target) => target.url === url);
       return new MirrorSite(url, { ...this.#context, ...mirroring, isConfigured });
     });
+  }
+
+  /** Returns the site of a target that is a mirror, which only a single server can have. */
+  findMirror(target: Pick<ReplicationTarget, "url" | "serverTargetId">): MirrorSite | undefined {
+    const site = isDirectory(target) ? this.of(target) : undefined;
+    return site instanceof MirrorSite ? site : undefined;
   }
 
   open(place: BucketTarget, signal?: AbortSignal): Promise<Destination> {
@@ -148,6 +155,6 @@ export class Sites implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#context.background[Symbol.asyncDispose]();
-    for (const site of this.#serverSites.values()) await site[Symbol.asyncDispose]?.();
+    for (const site of this.#serverSites.values()) await site[Symbol.asyncDispose]();
   }
 }

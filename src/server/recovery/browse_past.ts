@@ -166,7 +166,7 @@ async function listDeleted(
     open: (cleanup) =>
       new Promise((resolve, reject) => {
         // The copy stays open until the callback's promise resolves.
-        sites.ofServer(entry).usePast?.(entry, async (storage) => {
+        sites.ofServer(entry).usePast(entry, async (storage) => {
           resolve(await openCopyReader(storage, true));
           await new Promise<void>((close) => cleanup.defer(close));
         }).catch(reject);

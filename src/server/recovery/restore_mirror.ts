@@ -177,10 +177,11 @@ export async function readOwnMirror(
   cleanup: AsyncDisposableStack,
 ): Promise<CheckedReader> {
   const mirror = cleanup.use(await replication.sites.open({ bucket, target }, signal));
+  if (mirror.kind !== "mirror") throw new TypeError(`${target.url} is not a mirror`);
   const opened = Promise.withResolvers<CopyReader>();
   const closed = Promise.withResolvers<void>();
   // The mirror stays open until the callback's promise resolves.
-  const reading = mirror.readPast?.(atMs, (reader) => {
+  const reading = mirror.readPast(atMs, (reader) => {
     opened.resolve(reader);
     return closed.promise;
   }).catch(opened.reject);

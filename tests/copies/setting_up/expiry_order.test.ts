@@ -69,7 +69,7 @@ async function findHorizonMs(uncounted: { text: string }[], outage?: string): Pr
     target: { id: "id" },
     progress: { past, isBehind: true, outage },
     store: { findBucket() {}, index: { listEvents } },
-    destination: { usePast: (use) => use(storage), makeRoom: storage.listNames },
+    destination: { kind: "mirror", usePast: (use) => use(storage), makeRoom: storage.listNames },
     holds: { clock: { nowMs: 100 }, horizonOf: () => ({ expiredMs: 50 }) },
     save: () => Promise.resolve(),
     counter: { settle() {} },

@@ -18,7 +18,8 @@ Deno.test("a target without a past follows a deletion, but not the loss of a fil
     return { outcome: "gone", bytes: 0 };
   };
   const { signal } = new AbortController();
-  const copier = new KeyCopier({ store, bucket, target, progress, signal, destination: { copy } });
+  const destination = { kind: "bucket", copy, sharingLookups: (_keys, work) => work() };
+  const copier = new KeyCopier({ store, bucket, target, progress, signal, destination });
   for (const kind of ["missing", "delete"]) await copier.sync({ key: kind, kind, changesMs: [1] });
   assertEquals([deleted, progress.failures], [["delete"], []]);
 });

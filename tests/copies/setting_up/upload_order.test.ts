@@ -46,7 +46,10 @@ Deno.test("an upload is forgotten only after its completion or its abort", async
   const { remote, uploads, send } = openUpload({ POST, DELETE });
   await assertRejects(send, Error, "refused");
   assertEquals(uploads.all.length, 1);
-  const open = { target: { url: "http://127.0.0.1/copy" }, destination: { remote } };
+  const open = {
+    target: { url: "http://127.0.0.1/copy" },
+    destination: { kind: "bucket", remote },
+  };
   const discard = () => discardUpload(open, uploads, uploads.all[0]);
   await assertRejects(discard, Error, "cut");
   assertEquals(uploads.all.length, 1);
@@ -59,7 +62,12 @@ Deno.test("a removed target that refuses an abort leaves one record of the uploa
   await assertRejects(send, Error, "cut");
   await using temp = await TempDir.make();
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
-  const destination = { remote, within: (_ms, work) => work, [Symbol.dispose]() {} };
+  const destination = {
+    kind: "bucket",
+    remote,
+    within: (_ms, work) => work,
+    [Symbol.dispose]() {},
+  };
   const target = { url: "http://127.0.0.1/copy" };
   const notices = [];
   const sites = { open: () => destination };

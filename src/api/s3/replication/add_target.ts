@@ -77,7 +77,7 @@ export async function addServerTarget(
   } else await serverTargets.restart(old.id);
   if (replacesOwner) await replication.finishTakeOver(url, foreign, saved);
   const server = await find();
-  if (server !== undefined) await site.start?.(server);
+  if (server !== undefined) await site.start(server);
   await replication.refresh();
   return { id: targetIdOf(url), capabilities: accepted.capabilities };
 }

@@ -29,8 +29,8 @@ import { type Finding, VERIFIED } from "../../../jobs/finding.ts";
 import {
   type BucketTarget,
   type CopyOptions,
+  type CurrentCopy,
   type Depth,
-  type Destination,
   type ExtrasPage,
   type ExtrasQuery,
   INSPECT_CONCURRENCY,
@@ -49,7 +49,9 @@ const GONE_AT_ORIGIN = {
 } as const;
 const MISSING = { kind: "missing", reason: "the target does not have this object" } as const;
 
-export class BucketDestination implements Destination<RangeListing> {
+export class BucketDestination implements CurrentCopy<RangeListing> {
+  readonly kind = "bucket";
+  readonly sharesSyncs = false;
   readonly remote: RemoteBucket;
   readonly target: BucketTarget["target"];
   readonly #store: Store<unknown>;

@@ -111,7 +111,7 @@ export async function eraseFromCopies(
     copies.push(result);
     const erase = (storage: PastStorage) =>
       eraseDeletedPast({ ...context, isReused: !isGone }, storage, request, result);
-    await sites.ofServer(entry).usePast?.(entry, erase)
+    await sites.ofServer(entry).usePast(entry, erase)
       .catch((error) => result.problem = reasonOf(error));
   }
   if (!request.isDryRun) await replicators.saveProgress();

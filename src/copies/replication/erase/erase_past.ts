@@ -27,7 +27,13 @@ import { findPast, listPasts, type PastStorage } from "../past/past_storage.ts";
 import { reasonOf, REPLICATION_RETRY_MS } from "../sync/key_copier.ts";
 import { readQueue } from "../sync/lost_copies.ts";
 import type { Replicator } from "../sync/replicator.ts";
-import { INSPECT_CONCURRENCY, listExtras, type OpenTarget } from "../targets/destination.ts";
+import {
+  findRemote,
+  INSPECT_CONCURRENCY,
+  listExtras,
+  type OpenTarget,
+  usePastOf,
+} from "../targets/destination.ts";
 import { forgetLeftUpload, listLeftUploads } from "../targets/left_uploads.ts";
 import { bucketUrlOf } from "../targets/server_target.ts";
 import { loadProgress } from "../targets/progress.ts";
@@ -135,7 +141,7 @@ export async function erasePast(
   const isVersioned = (await store.findBucket(bucket))?.versioning !== undefined;
   const run = (storage?: PastStorage): Promise<void> =>
     eraseKeys({ ...open, ...request, open, storage, isVersioned, sparesCopies: false, result });
-  await (destination.usePast?.(run) ?? run());
+  await (destination.kind === "bucket" ? run() : destination.usePast(run));
 }
 
 /** Works like `erasePast`, for the past of a deleted bucket. */
@@ -162,7 +168,7 @@ export async function noteMovedAway(
 ): Promise<void> {
   const { store, bucket, destination } = open;
   const isVersioned = (await store.findBucket(bucket))?.versioning !== undefined;
-  await destination.usePast?.(async (storage) => {
+  await usePastOf(destination, async (storage) => {
     using keys = new ScratchSet();
     for (const key of unsent) keys.add(key);
     for await (const key of listRelatedKeys(open, storage, place)) keys.add(key);
@@ -177,7 +183,7 @@ export async function noteMovedAway(
 async function openVersions(
   { open, storage }: Pick<Erasure, "open" | "storage">,
 ): Promise<Erasure["s3"]> {
-  const remote = storage ? storage.ordinary : open?.destination.remote;
+  const remote = storage ? storage.ordinary : open && await findRemote(open);
   return remote && { remote, versions: await VersionEraser.open(remote) };
 }
 

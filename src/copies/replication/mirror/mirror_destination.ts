@@ -13,10 +13,10 @@ import { type Finding, VERIFIED } from "../../../jobs/finding.ts";
 import type {
   CopyOptions,
   Depth,
-  Destination,
   ExtrasPage,
   ExtrasQuery,
   KeyRange,
+  MirrorCopy,
   PingOptions,
 } from "../targets/destination.ts";
 import { type LocalKey, sizeOf, type Versions, withoutListed } from "../format/local_keys.ts";
@@ -45,7 +45,8 @@ export interface MirrorDestinationOptions {
 /** The versions in the mirror, by key. */
 type Listing = ReadonlyMap<string, Versions>;
 
-export class MirrorDestination implements Destination<Listing> {
+export class MirrorDestination implements MirrorCopy<Listing> {
+  readonly kind = "mirror";
   readonly signal: AbortSignal;
   readonly sharesSyncs = true;
   readonly #source: Store<unknown>;
@@ -101,6 +102,11 @@ export class MirrorDestination implements Destination<Listing> {
         if (!isChanged || attempt === CHANGE_ATTEMPTS_MAX) throw error;
       }
     }
+  }
+
+  /** Shares nothing, because a lookup in the mirror's catalog needs no request. */
+  sharingLookups<T>(_keys: readonly string[], work: () => Promise<T>): Promise<T> {
+    return work();
   }
 
   async makeRoom(horizon: Horizon, beforeDeleting: () => Promise<void>): Promise<void> {

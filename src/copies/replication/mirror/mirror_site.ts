@@ -1,7 +1,6 @@
 /** The site that is a directory. It checks the mirror periodically, and copies the settings. */
 
 import { type Bandwidth, scheduleOf } from "../../../base/bandwidth.ts";
-import { NO_MIRRORS } from "../../../store/rules/replication_targets.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
 import { queryDevice } from "../../../base/disk/disk_queries.ts";
@@ -44,17 +43,6 @@ export type Mirroring = Pick<
 >;
 
 type MirrorContext = SiteContext & Mirroring & Pick<MirrorOptions, "isConfigured">;
-
-/** The site of a directory in a cluster, whose buckets can have imported such a target. */
-export const UNSUPPORTED_MIRROR: ServerSite = {
-  accept: () => Promise.reject(invalidArgument(NO_MIRRORS)),
-  open: () => Promise.reject(invalidArgument(NO_MIRRORS)),
-  update() {},
-  findProbe: () => ({ outage: NO_MIRRORS }),
-  findHealth: () =>
-    Promise.resolve({ mayWrite: false, outage: NO_MIRRORS, savedMs: undefined, isSaved: false }),
-  verifyState: () => Promise.resolve({ kind: "different", reason: NO_MIRRORS }),
-};
 
 export class MirrorSite implements ServerSite {
   readonly #context: MirrorContext;
@@ -112,12 +100,19 @@ export class MirrorSite implements ServerSite {
     };
   }
 
+  /** Does nothing, because `update` starts the checks. */
+  start(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Names what `--take-over` would replace. */
   async previewTakeOver(): Promise<string[]> {
     const { disk } = this.#mirror;
     if (!await disk.directory.isRequested()) return [];
     return await disk.readIfDiverged((mirror) => listReplaced(this.#context.store, mirror)) ?? [];
   }
 
+  /** Returns the mirror's buckets, if it has a state that this server has lost. */
   findDivergedBuckets(): Promise<readonly BucketInfo[] | undefined> {
     return this.#mirror.disk.readIfDiverged((mirror) => mirror.listBuckets());
   }
@@ -148,6 +143,7 @@ export class MirrorSite implements ServerSite {
     return outage !== undefined || this.#outages.has(bucket) ? { outage } : undefined;
   }
 
+  /** Returns whether the mirror is known to be on the file system of the bucket's own files. */
   async sharesFileSystem(bucket: string): Promise<boolean> {
     const { store, dataDir } = this.#context;
     const { device } = this.#mirror.disk;
@@ -167,6 +163,10 @@ export class MirrorSite implements ServerSite {
       savedMs: undefined,
       isSaved,
     };
+  }
+
+  confirmHealth(server: ServerTarget): Promise<ServerHealth> {
+    return this.findHealth(server);
   }
 
   async verifyState(): Promise<Finding> {
@@ -190,6 +190,12 @@ export class MirrorSite implements ServerSite {
     return deleted;
   }
 
+  /** Does nothing, because `listDeleted` reads the mirror itself. */
+  forget(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Returns a problem if the mirror's disk hangs or is nearly full. */
   findDiskProblem(): Problem | undefined {
     return this.#mirror.disk.findProblem();
   }

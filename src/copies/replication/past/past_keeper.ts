@@ -123,6 +123,14 @@ export function addUsage(usage: PastUsage, past: KeyPast, counted?: Share): void
   }
 }
 
+/** Replaces the usage with an exact count. */
+export function replaceUsage(usage: PastUsage, count: PastUsage): void {
+  usage.objects = count.objects;
+  usage.bytes = count.bytes;
+  usage.removedBytes = count.removedBytes;
+  usage.unconfirmed = undefined;
+}
+
 function shareOf(past: Pick<KeyPast, "states" | "removed" | "copyBytes"> = { states: [] }): Share {
   const saved = savedOf(past.states.slice(1));
   const inPlace = (past.removed ?? []).filter(({ id, bytes }) => bytes > 0 && !saved.has(id))
@@ -135,6 +143,11 @@ function shareOf(past: Pick<KeyPast, "states" | "removed" | "copyBytes"> = { sta
   const all = [...sizes, ...inPlace];
   const sum = (amounts: number[]): number => amounts.reduce((total, bytes) => total + bytes, 0);
   return { objects: all.length, bytes: sum(all), removedBytes: sum(inPlace) };
+}
+
+/** Forgets the due time before an expiry, which finds it again, as concurrent changes do. */
+export function clearSchedule(usage: PastUsage): void {
+  usage.dueMs = undefined;
 }
 
 export function scheduleExpiry(keeping: Keeping, past: KeyPast): void {

@@ -16,13 +16,13 @@ import { type Finding, VERIFIED } from "../../../jobs/finding.ts";
 import {
   type CopyOptions,
   type Depth,
-  type Destination,
   type ExtrasPage,
   type ExtrasQuery,
   INSPECT_CONCURRENCY,
   type KeyRange,
   listExtras,
   type PingOptions,
+  type ServerCopy,
 } from "../targets/destination.ts";
 import type { LocalKey } from "../format/local_keys.ts";
 import { pastNameOf, pastPrefixOf } from "../past/key_past.ts";
@@ -82,7 +82,10 @@ const REFUSALS = ["LockDenied", "MetadataTooLarge", "UnsupportedKey"];
 const TYPES_MAX = 1000;
 const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
-export class HistoryDestination implements Destination<Listing> {
+export class HistoryDestination implements ServerCopy<Listing> {
+  readonly kind = "server";
+  readonly isSealed = false;
+  readonly sharesSyncs = false;
   readonly #options: HistoryDestinationOptions;
   readonly #ordinary: BucketDestination;
   /** The bucket as it was last found. An outdated one only prevents the sharing of lookups. */
@@ -219,6 +222,11 @@ export class HistoryDestination implements Destination<Listing> {
     await this.#syncStrays(storage, sync, hasGap && !this.#options.copiesDeletions);
     await this.#syncHistories(storage, sync, hasGap);
     await storage.folder.markComplete();
+  }
+
+  /** Does nothing, because only an encrypted copy has records of its unfinished uploads. */
+  deleteAbandoned(): Promise<void> {
+    return Promise.resolve();
   }
 
   async writeManifest(draft: ManifestDraft): Promise<ManifestName> {

@@ -31,13 +31,13 @@ import {
   type BucketTarget,
   type CopyOptions,
   type Depth,
-  type Destination,
   type ExtrasPage,
   type ExtrasQuery,
   INSPECT_CONCURRENCY,
   type KeyRange,
   listExtras,
   type PingOptions,
+  type ServerCopy,
 } from "../targets/destination.ts";
 import { foldersOf, inspectSaved } from "./history_destination.ts";
 import { pastHooksOf, RemotePast } from "./remote_past.ts";
@@ -59,7 +59,9 @@ type Listing = ReadonlySet<string> | undefined;
 
 const MISSING = { kind: "missing", reason: "the target does not have this object" } as const;
 
-export class SealedDestination implements Destination<Listing> {
+export class SealedDestination implements ServerCopy<Listing> {
+  readonly kind = "server";
+  readonly sharesSyncs = false;
   readonly isSealed = true;
   readonly #options: SealedDestinationOptions;
   /** The bucket as it was last found. An outdated one only prevents the sharing of lookups. */

@@ -21,7 +21,7 @@ import {
 } from "../format/unfinished_uploads.ts";
 import { pastNameOf, savedOf } from "../past/key_past.ts";
 import { findPast, type PastStorage } from "../past/past_storage.ts";
-import { findRemote, type OpenTarget } from "../targets/destination.ts";
+import { findRemote, type OpenTarget, usePastOf } from "../targets/destination.ts";
 import { addLeftUploads } from "../targets/left_uploads.ts";
 
 /** Returns whether the server still has the version that was being uploaded. */
@@ -42,7 +42,7 @@ export async function discardUpload(
 ): Promise<boolean> {
   const isDeleted = upload.kind === "parts"
     ? await abortParts(open, upload)
-    : await open.destination.usePast?.((storage) => discardWithRecord(storage, uploads, upload));
+    : await usePastOf(open.destination, (storage) => discardWithRecord(storage, uploads, upload));
   if (!isDeleted && upload.kind === "parts") await addLeftUploads(open, [upload]);
   uploads.remove(upload.id);
   return isDeleted === true;

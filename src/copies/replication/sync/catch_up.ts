@@ -17,14 +17,10 @@ import {
 import { advance, countObjects } from "./first_copy.ts";
 import { readQueue } from "./lost_copies.ts";
 import { closeGap } from "./queue_gaps.ts";
-import { mergeEntries } from "./queue_drain.ts";
-import {
-  type Comparison,
-  countFailures,
-  type DirtyKey,
-  type FirstCopy,
-  type Progress,
-} from "../targets/progress.ts";
+import { mergeEntries, noteSynced } from "./queue_drain.ts";
+import { countFailures, type Progress } from "../targets/progress.ts";
+import type { Comparison, ComparisonRecord, FirstCopy } from "../targets/progress_records.ts";
+import { type DirtyKey, resetUnlisted } from "../targets/failures.ts";
 import { isManifestDue, updateManifest } from "./update_manifest.ts";
 import { walk } from "./walk.ts";
 import { findRemote } from "../targets/destination.ts";
@@ -53,6 +49,7 @@ export function isRoutineDue(
 
 export class CatchUp {
   readonly #options: CatchUpOptions;
+  readonly #record: ComparisonRecord;
   /** The number of consecutive comparisons that were interrupted or left unlisted failures. */
   #retries = 0;
   /** The progress of the first copy at `Comparison.after`. */
@@ -62,15 +59,16 @@ export class CatchUp {
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
-    if (options.progress.hasGap) options.progress.isBehind = true;
+    this.#record = options.progress;
+    if (this.#record.hasGap) this.#record.isBehind = true;
   }
 
   /** Resumes an interrupted comparison, or runs a new one if due. Keeps the manifest fresh. */
   async compare(): Promise<void> {
     const { progress, copier, timers, signal } = this.#options;
     if (progress.comparison === undefined && this.#isComparisonDue()) {
-      progress.comparison = { startedMs: timers.now(), unlistedBefore: progress.unlistedFailures };
-      progress.unlistedFailures = 0;
+      const unlistedBefore = resetUnlisted(progress);
+      this.#record.comparison = { startedMs: timers.now(), unlistedBefore };
     }
     const { comparison } = progress;
     if (comparison === undefined) return await this.#renewManifest();
@@ -82,11 +80,11 @@ export class CatchUp {
       comparison.error = reasonOf(error);
       return await pauseBeforeRetry(this.#options, this.#retries++);
     }
-    progress.comparison = undefined;
-    progress.isBehind = false;
-    progress.hasGap = undefined;
-    progress.comparedMs = timers.now();
-    progress.syncedMs = Math.max(progress.syncedMs, comparison.startedMs);
+    this.#record.comparison = undefined;
+    this.#record.isBehind = false;
+    this.#record.hasGap = undefined;
+    this.#record.comparedMs = timers.now();
+    noteSynced(progress, comparison.startedMs);
     this.#retries = progress.unlistedFailures > 0 ? this.#retries + 1 : 0;
   }
 
@@ -99,14 +97,15 @@ export class CatchUp {
       await updateManifest(this.#options);
     } catch {
       // A comparison also ends with a manifest. It retries with backoff, and reports its error.
-      if (!signal.aborted && !await copier.pauseIfDown()) progress.isBehind = true;
+      if (!signal.aborted && !await copier.pauseIfDown()) this.#record.isBehind = true;
     }
   }
 
   async #readLock(): Promise<void> {
     const remote = await findRemote(this.#options);
     const { lockDays, isGovernance } = (await remote?.features())?.lock ?? {};
-    Object.assign(this.#options.progress, { lockDays, isGovernance });
+    this.#record.lockDays = lockDays;
+    this.#record.isGovernance = isGovernance;
   }
 
   #isComparisonDue(): boolean {
@@ -126,11 +125,15 @@ export class CatchUp {
     await this.#count(comparison);
     await this.#readLock();
     await this.#copyKeys(comparison, sync);
-    await destination.complete?.((key) => sync({ key, kind: "write" }), progress.hasGap === true);
+    if (destination.kind !== "bucket") {
+      await destination.complete((key) => sync({ key, kind: "write" }), progress.hasGap === true);
+    }
     await closeGap(this.#options, comparison.startedMs, sync);
     await updateManifest(this.#options);
     signal.throwIfAborted();
-    if (countFailures(progress) === 0) await destination.recordCompleteTime?.(comparison.startedMs);
+    if (destination.kind === "mirror" && countFailures(progress) === 0) {
+      await destination.recordCompleteTime(comparison.startedMs);
+    }
   }
 
   async #count({ after }: Comparison): Promise<void> {

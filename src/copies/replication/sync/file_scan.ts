@@ -17,6 +17,7 @@ import type { FileChanges, SearchCursor, SearchScope, WatchGap } from "../../../
 import type { BucketTarget } from "../targets/destination.ts";
 import { FolderHashes, listCovered } from "./folder_hashes.ts";
 import { folderPrefixOf } from "../../../base/disk/paths.ts";
+import type { SearchRecord } from "../targets/progress_records.ts";
 
 const SCAN_BATCH = 1000;
 const LOOKUP_CONCURRENCY = 16;
@@ -46,6 +47,11 @@ export interface LeftOut {
 }
 
 type ScanContext = Omit<TargetContext, "destination" | "log">;
+
+/** Records that files were changed by hand, which makes the next search of all files due sooner. */
+export function noteFoundFiles(record: SearchRecord): void {
+  record.hasFoundFiles = true;
+}
 
 /** The searches of one bucket. An instance outlives the replicators of its target. */
 export class FileScan {
@@ -171,7 +177,7 @@ export class FileScan {
       }
     }
     // The watcher names any further files that were changed by hand.
-    if (isWatched && this.#awaited <= this.#searched) progress.hasFoundFiles = false;
+    if (isWatched && this.#awaited <= this.#searched) noteSearched(progress);
     await this.#folders.update(context);
   }
 
@@ -195,7 +201,7 @@ export class FileScan {
     const searched = context.store.index.moves?.lastSequence() ?? Infinity;
     await cursor.searchAll(() => this.#search(context, undefined, searched));
     this.#wholeEndedMs = this.#endedMs;
-    context.progress.hasFoundFiles = false;
+    noteSearched(context.progress);
   }
 
   /**
@@ -265,6 +271,10 @@ export class FileScan {
     const restMs = REST_MS_PER_KEY * this.#keyCount;
     return isKnown ? restMs / 10 : Math.max(REST_MS_MIN, restMs);
   }
+}
+
+function noteSearched(record: SearchRecord): void {
+  record.hasFoundFiles = false;
 }
 
 /** Records the key's file, and returns the time of its object. */

@@ -7,7 +7,7 @@ import { compareUtf8 } from "../../../store/names.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, findRule } from "../../../store/rules/replication_targets.ts";
 import type { LocalKey } from "../format/local_keys.ts";
-import type { FirstCopy } from "../targets/progress.ts";
+import type { FirstCopy } from "../targets/progress_records.ts";
 import type { TargetContext } from "./key_copier.ts";
 
 /** The number of bytes that take about as long as the fixed work for one object. */

@@ -15,9 +15,9 @@ import {
 } from "../../../store/folder_tree.ts";
 import { findRule } from "../../../store/rules/replication_targets.ts";
 import { hashFolders } from "../past/bucket_past.ts";
-import type { PastProgress } from "../targets/progress.ts";
 import { HARD_LINKS_MAX, HardLinks } from "./hard_links.ts";
 import type { TargetContext } from "./key_copier.ts";
+import type { FoldersRecord } from "../targets/progress_records.ts";
 
 /** The pause after reading some folders, for each of their files. A folder can be huge. */
 const REST_MS_PER_FILE = 0.3;
@@ -97,7 +97,7 @@ export class FolderHashes {
     if (past !== undefined) this.#report(past);
   }
 
-  #report(past: PastProgress): void {
+  #report(past: FoldersRecord): void {
     if (!this.#total || past.foldersHash === this.#total.hash.toString(36)) return;
     const { hash, timeMs, scope, previousHash } = this.#total;
     const isPending = past.foldersChangedMs !== undefined;
@@ -149,8 +149,23 @@ export class FolderHashes {
   }
 }
 
+/** Makes the bucket's record due for the folders of `scope`, or else for all folders. */
+export function noteFoldersChanged(
+  past: FoldersRecord,
+  timeMs: number,
+  scope: FolderScope | undefined,
+): void {
+  past.changedFolders = past.foldersChangedMs ? undefined : scope && { ...scope, timeMs };
+  past.foldersChangedMs = timeMs;
+}
+
+/** Notes that the bucket's record has the change of `changedMs`. A later change stays due. */
+export function noteFoldersRecorded(past: FoldersRecord, changedMs: number | undefined): void {
+  if (past.foldersChangedMs === changedMs) past.foldersChangedMs = undefined;
+}
+
 /** Returns the folders whose changes are not recorded yet, or undefined if that may be any. */
-export function findChangedFolders(past: PastProgress): FolderScope | undefined {
+export function findChangedFolders(past: Readonly<FoldersRecord>): FolderScope | undefined {
   return past.changedFolders?.timeMs === past.foldersChangedMs ? past.changedFolders : undefined;
 }
 

@@ -10,7 +10,6 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { messageOf, S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import { DamagedBytes } from "../../../store/encryption/decrypt_range.ts";
 import {
@@ -29,14 +28,16 @@ import {
 import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import type { PinnedObject, VersionAddress } from "../../../store/object_store.ts";
-import type { CopyOptions, OpenTarget } from "../targets/destination.ts";
+import { type CopyOptions, type OpenTarget, usePastOf } from "../targets/destination.ts";
+import { addMovedBuckets, listIdleUploads, type Progress } from "../targets/progress.ts";
 import {
+  countUnlisted,
   type DirtyKey,
   type Failure,
   hasDeletion,
-  listIdleUploads,
-  type Progress,
-} from "../targets/progress.ts";
+  listFailure,
+  removeFailure,
+} from "../targets/failures.ts";
 import { PastManifest } from "../past/past_manifest.ts";
 import { earliest, type Timing } from "../past/key_past.ts";
 import { loadCoverage, openGap } from "./queue_gaps.ts";
@@ -47,6 +48,7 @@ import type { DailyWindow } from "../../../jobs/daily_window.ts";
 import { isInterruption, PartialUploads } from "../../remote/partial_uploads.ts";
 import { RecorderWindow } from "./recorder_window.ts";
 import { discardUpload, isResumable } from "./abandoned_uploads.ts";
+import type { CopyRecord } from "../targets/progress_records.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -92,6 +94,7 @@ const SUPERSEDED = "the target has another object that is not older, and it was 
 
 export class KeyCopier {
   readonly #context: TargetContext;
+  readonly #record: CopyRecord;
   readonly #saveProgress: () => Promise<void>;
   /** Serializes the work on each key, so that an older state never lands after a newer one. */
   readonly #keys = new KeyedQueue();
@@ -118,6 +121,9 @@ export class KeyCopier {
 
   constructor(context: TargetContext, saveProgress: () => Promise<void>) {
     this.#context = context;
+    this.#record = context.progress;
+    // The probes of this copier find a stored outage again if it still lasts.
+    this.#record.outage = undefined;
     this.#saveProgress = saveProgress;
     this.#window = new RecorderWindow(context);
     this.manifest = new PastManifest(context.progress.past, saveProgress);
@@ -158,13 +164,11 @@ export class KeyCopier {
 
   async #syncWithMove(dirty: DirtyKey): Promise<Outcome> {
     const { store: { index }, bucket, target, destination, progress } = this.#context;
-    const sharing = (keys: readonly string[], work: () => Promise<Outcome>) =>
-      destination.sharingLookups?.(keys, work) ?? work();
     const isQueued = dirty.changesMs?.length === 1 && !("attempts" in dirty);
     if (dirty.kind === "found" && !dirty.wasDisplaced && isQueued) {
       const oldKeys = index.moves?.listOldKeys({ bucket, key: dirty.key }) ?? [];
       const sync = async () => this.#syncArrival(dirty, await this.#describe(dirty.key));
-      if (oldKeys.length > 0) return await sharing([dirty.key], sync);
+      if (oldKeys.length > 0) return await destination.sharingLookups([dirty.key], sync);
     }
     const hasVanished = dirty.kind === "missing" || dirty.hasVanished;
     // A rename reaches a target that holds only current objects as a plain deletion.
@@ -175,14 +179,14 @@ export class KeyCopier {
       // Most lookups of a new key find nothing. In a cluster, another node may have written it.
       const isNew = progress.comparedMs === 0 || (dirty.kind === "found" && !dirty.wasDisplaced);
       const sync = (): Promise<Outcome> => this.#sync(dirty);
-      return await (isNew && index.moves ? sharing([dirty.key], sync) : sync());
+      return await (isNew && index.moves ? destination.sharingLookups([dirty.key], sync) : sync());
     }
     // The new key goes first, because it takes its content from the copy of the old one.
     const { changesMs, unseenMs } = dirty;
     const arrival = { key, kind: "found", changesMs: changesMs?.slice(-1), unseenMs } as const;
     const state = await this.#describe(key);
     const isMoved = state !== undefined && !await this.#describe(dirty.key);
-    return await sharing([key, dirty.key], async () => {
+    return await destination.sharingLookups([key, dirty.key], async () => {
       const outcome = isMoved ? await this.#syncArrival(arrival, state) : "synced";
       if (outcome === "interrupted") return outcome;
       if (outcome === "synced") {
@@ -259,9 +263,7 @@ export class KeyCopier {
         await transfer.finally(() => this.transfers++);
         if (await this.#isDatedWrite(work)) this.#context.onDated?.(work.key);
         // Damage that was reported during the transfer has replaced `failed`, and stays.
-        if (failed !== undefined) {
-          progress.failures = progress.failures.filter((it) => it !== failed);
-        }
+        if (failed !== undefined) removeFailure(progress, failed);
         this.#pauses = 0;
         return "synced";
       } catch (error) {
@@ -333,9 +335,7 @@ export class KeyCopier {
   async #noteMove(movedTo: string): Promise<void> {
     const { bucket: own, progress } = this.#context;
     const { bucket } = parseObjectPath(movedTo);
-    if (bucket === own || progress.movedToBuckets?.includes(bucket)) return;
-    progress.movedToBuckets = [...progress.movedToBuckets ?? [], bucket];
-    await this.#saveProgress();
+    if (bucket !== own && addMovedBuckets(progress, [bucket])) await this.#saveProgress();
   }
 
   /** Runs the transfer, and keeps only those uploads of the key that can be continued. */
@@ -386,8 +386,8 @@ export class KeyCopier {
     const options = { mayDelete, isDeleted, isResend: isDamaged === true, isUpdate, keeping };
     const { outcome, bytes } = await this.#copy(key, { ...options, uploads: this.uploads, pinned });
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
-    if (outcome === "copied") progress.copiedObjects++;
-    progress.copiedBytes += bytes;
+    if (outcome === "copied") this.#record.copiedObjects++;
+    this.#record.copiedBytes += bytes;
   }
 
   /** Returns the key's object, if the server has files that can grow while they are copied. */
@@ -428,7 +428,7 @@ export class KeyCopier {
       placeReading(clock, modifiedMs) === modifiedMs &&
       !isInDoubt(clock);
     if (kind !== "found" && unqueuedMs === undefined && isDated) return;
-    await destination.usePast?.((storage) => keepArrival(storage, found.info, keeping));
+    await usePastOf(destination, (storage) => keepArrival(storage, found.info, keeping));
   }
 
   /** Records the absence in the past. The copy stays, because the file may have been lost. */
@@ -437,7 +437,7 @@ export class KeyCopier {
     // The entry of the return follows that of the removal, and ends the absence.
     if (!keeping.changesMs?.length && await this.#exists(key)) return;
     const change = { key, next: undefined, isDestructive: false };
-    await destination.usePast?.((storage) => keepPast(storage, change, keeping));
+    await usePastOf(destination, (storage) => keepPast(storage, change, keeping));
   }
 
   async #exists(key: string): Promise<boolean> {
@@ -446,7 +446,7 @@ export class KeyCopier {
   }
 
   async #noteError(dirty: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
-    const { key, kind } = dirty;
+    const { key } = dirty;
     const { store, bucket, progress, timers, signal } = this.#context;
     const isDamaged = error instanceof DamagedBytes ||
       (error instanceof RemoteError && error.code === "SourceDamaged");
@@ -456,22 +456,18 @@ export class KeyCopier {
     const mayBeDown = this.#noteFull(error) || !isPermanent;
     if ((mayBeDown && await this.pauseIfDown()) || signal.aborted) return false;
     const reason = reasonOf(error);
-    progress.failures = progress.failures.filter((failure) => failure.key !== key);
-    if (progress.failures.length < LIMITS.replicationFailuresMax) {
-      const retryAtMs = timers.now() +
-        backoffMs(attempts, REPLICATION_RETRY_MS, REPLICATION_OBJECT_RETRY_MS_MAX);
-      const changesMs = dirty.changesMs?.filter((_, at, all) => at === 0 || at === all.length - 1);
-      const removals = dirty.removals?.slice(-FAILED_REMOVALS_MAX) ?? [];
-      const details = { changesMs, removals, reason, ...(isTargetFull(error) && { isFull: true }) };
-      progress.failures.push({ ...dirty, ...details, attempts: attempts + 1, retryAtMs });
-      return true;
-    }
+    const retryAtMs = timers.now() +
+      backoffMs(attempts, REPLICATION_RETRY_MS, REPLICATION_OBJECT_RETRY_MS_MAX);
+    const changesMs = dirty.changesMs?.filter((_, at, all) => at === 0 || at === all.length - 1);
+    const removals = dirty.removals?.slice(-FAILED_REMOVALS_MAX) ?? [];
+    const details = { changesMs, removals, reason, ...(isTargetFull(error) && { isFull: true }) };
+    const failure = { ...dirty, ...details, attempts: attempts + 1, retryAtMs };
+    if (listFailure(progress, failure)) return true;
     // So many temporary failures suggest a target that answers reads but refuses writes.
     if (!isPermanent) this.#pause(reason);
     // A comparison finds an unsent write again, but not a deletion, which therefore stays queued.
     if (hasDeletion(dirty) && !isPermanent) return false;
-    if (hasDeletion(dirty)) progress.lostDeletions++;
-    if (kind !== "delete") progress.unlistedFailures++;
+    countUnlisted(progress, dirty);
     if (dirty.changesMs?.[0] !== undefined) {
       openGap(progress.past, dirty.unseenMs ?? dirty.changesMs[0]);
     }
@@ -495,18 +491,18 @@ export class KeyCopier {
   }
 
   async #awaitRecovery(first: string): Promise<void> {
-    const { bucket, target, progress, log, signal } = this.#context;
+    const { bucket, target, log, signal } = this.#context;
     const name = `replication of ${bucket} to ${target.url}`;
     let isLogged = false;
     for (let reason: string | undefined = first; reason !== undefined;) {
-      progress.outage = reason;
+      this.#record.outage = reason;
       await pauseBeforeRetry(this.#context, this.#pauses++);
       reason = await this.#probe();
       if (signal.aborted) return;
       if (reason !== undefined && !isLogged) log.notice(`${name} is interrupted: ${reason}`);
       isLogged ||= reason !== undefined;
     }
-    progress.outage = undefined;
+    this.#record.outage = undefined;
     if (isLogged) log.notice(`${name} has resumed`);
   }
 

@@ -17,20 +17,23 @@ import type { PastProgress, Progress } from "../targets/progress.ts";
 import { encodeDocument } from "../format/reserved_objects.ts";
 import { BUCKET_PAST, type BucketPast, type Folders, updateFolders } from "../past/bucket_past.ts";
 import { stateIdOf } from "../past/key_past.ts";
-import { isCopied, keepPast } from "../past/past_keeper.ts";
+import { clearSchedule, isCopied, keepPast, replaceUsage } from "../past/past_keeper.ts";
 import { findBucketPast, findIntactPast, type PastStorage } from "../past/past_storage.ts";
 import { type Holds, unexplainedRemoval } from "../targets/holds.ts";
 import { expireKeys, type Expiry } from "../past/expiry.ts";
 import { nextBucketPast, placeTimes, recordedHorizonMs } from "../past/next_bucket_past.ts";
 import { placeReading } from "../past/past_clock.ts";
 import { AGELESS } from "../past/retention.ts";
-import { findChangedFolders, listCovered } from "./folder_hashes.ts";
+import { findChangedFolders, listCovered, noteFoldersRecorded } from "./folder_hashes.ts";
 import { readQueue } from "./lost_copies.ts";
-import { INSPECT_CONCURRENCY, listExtras } from "../targets/destination.ts";
+import { INSPECT_CONCURRENCY, listExtras, type PastDestination } from "../targets/destination.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Version } from "../../../store/model.ts";
 import type { ChangeCounter } from "./change_counter.ts";
 import { findQueuedMs } from "./queue_drain.ts";
+import type { UpkeepRecord } from "../targets/progress_records.ts";
+import { renewManifest } from "./update_manifest.ts";
+import { noteCoverageDue, noteCoverageRecorded } from "./queue_gaps.ts";
 
 const COUNT_BYTES_MIN = 1_000_000;
 const RETRY_MS = 1_000;
@@ -39,6 +42,7 @@ const RETRY_MS_MAX = 900_000;
 const MANIFEST_MS = 10_000;
 
 export interface PastUpkeepOptions extends TargetContext {
+  readonly destination: PastDestination;
   readonly copier: KeyCopier;
   readonly counter: ChangeCounter;
   readonly past: PastProgress;
@@ -55,7 +59,7 @@ export function isUpkeepDue(
   return isRecordDue(progress) || isCountDue(progress) || isExpiryDue(progress, window, holds);
 }
 
-export function isRecordDue({ past }: Readonly<Progress>): boolean {
+export function isRecordDue({ past }: Progress): boolean {
   return past !== undefined && (isManifestStale(past) || hasNewRecord(past));
 }
 
@@ -99,8 +103,9 @@ function isExpiryDue(
 
 export class PastUpkeep {
   readonly #options: PastUpkeepOptions;
+  readonly #record: UpkeepRecord;
   /** The record that the target has, once it has been read. */
-  #record: BucketPast | undefined;
+  #bucketPast: BucketPast | undefined;
   #retry = { failures: 0, atMs: -Infinity };
   /** The horizon up to which `makeRoom` has deleted. */
   #roomMs = -Infinity;
@@ -108,6 +113,7 @@ export class PastUpkeep {
 
   constructor(options: PastUpkeepOptions) {
     this.#options = options;
+    this.#record = options.past;
   }
 
   /** Does the work that is due, and sends no request otherwise. */
@@ -119,29 +125,30 @@ export class PastUpkeep {
       if (isExpiryDue(progress, window, holds)) {
         const { revision } = holds;
         const expiry = await this.#planExpiry();
-        const expire = (plan: Expiry) => destination.usePast?.((it) => this.#expire(it, plan));
-        await expire(expiry)?.catch(async (error) => {
+        const expire = (plan: Expiry) => destination.usePast((it) => this.#expire(it, plan));
+        await expire(expiry).catch(async (error) => {
           signal.throwIfAborted();
           if (progress.outage === undefined || !await this.#makeRoom(expiry)) throw error;
           await expire(await this.#planExpiry());
         });
-        Object.assign(past, { expiredMs: expiry.nowMs, revision });
+        this.#record.expiredMs = expiry.nowMs;
+        this.#record.revision = revision;
       }
       if (hasNewRecord(past) && progress.outage === undefined) {
-        await destination.usePast?.((storage) => this.#writeRecord(storage));
+        await destination.usePast((storage) => this.#writeRecord(storage));
       }
       if (isManifestStale(past) && progress.outage === undefined && await this.#isManifestDue()) {
-        await destination.usePast?.((storage) => this.#saveManifest(storage));
+        await destination.usePast((storage) => this.#saveManifest(storage));
       }
       if (isCountDue(progress) && await findQueuedMs(this.#options) === Infinity) {
-        await destination.usePast?.((storage) => this.#count(storage));
+        await destination.usePast((storage) => this.#count(storage));
       }
-      past.error = undefined;
+      this.#record.error = undefined;
       this.#retry.failures = 0;
     } catch (error) {
       if (signal.aborted) return;
       const isDown = await copier.pauseIfDown();
-      if (!isDown) past.error = reasonOf(error);
+      if (!isDown) this.#record.error = reasonOf(error);
       const msMax = isDown ? REPLICATION_PROBE_MS_MAX : RETRY_MS_MAX;
       this.#retry.atMs = timers.elapsed() + backoffMs(this.#retry.failures++, RETRY_MS, msMax);
     }
@@ -167,7 +174,7 @@ export class PastUpkeep {
     const { clock } = holds;
     const changed = past.hasTooManyFolders ? undefined : findChangedFolders(past);
     const nowMs = placeReading(clock, foldersChangedMs ?? clock.nowMs);
-    const found = this.#record ?? await findBucketPast(storage);
+    const found = this.#bucketPast ?? await findBucketPast(storage);
     const old = typeof found === "object" ? placeTimes(found, clock) : undefined;
     // The horizon never moves back, because a longer --keep cannot return what has expired.
     const oldHorizonMs = recordedHorizonMs(old, clock);
@@ -191,13 +198,12 @@ export class PastUpkeep {
       servedFolder: storage.holdsPaths ? tree?.findServedFolder(bucket) : undefined,
     });
     if (!isDeepStrictEqual(found, record)) await storage.write(BUCKET_PAST, encodeDocument(record));
-    this.#record = record;
-    past.sinceMs = record.sinceMs;
-    past.horizonMs = horizonMs;
-    past.hasTooManyFolders = (tree && !folders) || undefined;
-    // A change that arrived during the write stays due.
-    if (past.coverage === coverage) past.hasNewCoverage = undefined;
-    if (past.foldersChangedMs === foldersChangedMs) past.foldersChangedMs = undefined;
+    this.#bucketPast = record;
+    this.#record.sinceMs = record.sinceMs;
+    this.#record.horizonMs = horizonMs;
+    this.#record.hasTooManyFolders = (tree && !folders) || undefined;
+    noteCoverageRecorded(past, coverage);
+    noteFoldersRecorded(past, foldersChangedMs);
   }
 
   /** Merges the present folders into `recorded`. Returns undefined for none or too many. */
@@ -219,33 +225,33 @@ export class PastUpkeep {
 
   /** Thins out and expires all keys, and counts what remains. */
   async #expire(storage: PastStorage, expiry: Expiry): Promise<void> {
-    const { progress, past, copier } = this.#options;
+    const { progress, past, copier, destination } = this.#options;
     const followsComparison = past.revision === undefined ||
       (past.expiredMs ?? 0) < progress.comparedMs;
     await this.#advanceHorizon(expiry);
     // A manifest that precedes the bucket's record is known to list the whole past.
     if (past.manifest === undefined) await this.#saveManifest(storage).catch(() => {});
     // The target may have lost the record.
-    this.#record = undefined;
+    this.#bucketPast = undefined;
     // A restore must learn of the new horizon first, unless the target has no room for that yet.
-    await this.#writeRecord(storage).catch(() => past.hasNewCoverage = true);
-    // Concurrent changes set `dueMs` again. Without `expiredMs`, an interrupted run is repeated.
-    past.dueMs = past.expiredMs = undefined;
+    await this.#writeRecord(storage).catch(() => noteCoverageDue(past));
+    clearSchedule(past);
+    // Without `expiredMs`, an interrupted run is repeated.
+    this.#record.expiredMs = undefined;
     const { transfers } = copier;
     const { removedBytes = 0 } = past;
     await expireKeys(storage, expiry);
-    await this.#options.destination.deleteAbandoned?.(expiry.exclusively);
+    if (destination.kind === "server") await destination.deleteAbandoned(expiry.exclusively);
     await this.#saveManifest(storage, true);
     // The count corrects the usage after a crash, but it misses concurrent changes.
     const isExact = await findQueuedMs(this.#options) === Infinity &&
       copier.transfers === transfers;
-    if (isExact || past.revision === undefined) Object.assign(past, expiry.count);
+    if (isExact || past.revision === undefined) replaceUsage(past, expiry.count);
     if (past.keepMs && followsComparison && !progress.isBehind) {
       await recordExtras(this.#options, storage);
     }
     if (past.keepMs) await this.#count(storage);
-    // A restore takes a deletion since the last manifest for a loss.
-    if (progress.manifestMs && (past.removedBytes ?? 0) < removedBytes) progress.manifestMs = 0;
+    if ((past.removedBytes ?? 0) < removedBytes) renewManifest(progress);
   }
 
   /** Stores the horizon on the server, where a verification finds it even if the target is full. */
@@ -253,7 +259,7 @@ export class PastUpkeep {
     const { past, save } = this.#options;
     const { expiredMs } = horizon();
     if (expiredMs <= Math.max(past.sinceMs ?? 0, past.horizonMs ?? 0)) return;
-    past.horizonMs = expiredMs;
+    this.#record.horizonMs = expiredMs;
     // A server whose own disk is full must still free the target.
     await save().catch(() => {});
   }
@@ -261,7 +267,8 @@ export class PastUpkeep {
   async #count(storage: PastStorage): Promise<void> {
     const { progress, past } = this.#options;
     const countedBytes = past.bytes + progress.copiedBytes;
-    Object.assign(past, { storedBytes: await storage.measure(true), countedBytes });
+    this.#record.storedBytes = await storage.measure(true);
+    this.#record.countedBytes = countedBytes;
   }
 
   /**
@@ -272,7 +279,8 @@ export class PastUpkeep {
   async #makeRoom(expiry: Expiry): Promise<boolean> {
     const { horizon } = expiry;
     const { destination } = this.#options;
-    if (!destination.makeRoom || horizon().expiredMs <= this.#roomMs + HOUR_MS) return false;
+    if (destination.kind !== "mirror") return false;
+    if (horizon().expiredMs <= this.#roomMs + HOUR_MS) return false;
     await destination.makeRoom(horizon(), () => this.#advanceHorizon(expiry));
     this.#roomMs = horizon().expiredMs;
     return true;
@@ -289,7 +297,7 @@ export class PastUpkeep {
     const horizon = { expiredMs: Math.min(expiredMs, Math.min(...queuedMs) - 1), dailyMs };
     return {
       ...copier.keepingOf(this.#options.past),
-      count: { objects: 0, bytes: 0, removedBytes: 0, unconfirmed: undefined },
+      count: { objects: 0, bytes: 0, removedBytes: 0 },
       signal,
       horizon: () => holds.horizonOf(bucket, keepMs) === AGELESS ? AGELESS : horizon,
       exists: async (key) => (await store.index.find({ bucket, key }))?.kind === "object",

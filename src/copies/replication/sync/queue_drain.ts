@@ -12,8 +12,8 @@ import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
 import { isCache } from "../../../store/quota.ts";
 import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
 import { EditBackoff } from "./edit_backoff.ts";
-import type { DirtyKey } from "../targets/progress.ts";
-import type { FileScan } from "./file_scan.ts";
+import type { DirtyKey } from "../targets/failures.ts";
+import { type FileScan, noteFoundFiles } from "./file_scan.ts";
 import { earliest } from "../past/key_past.ts";
 import {
   mergeKinds,
@@ -25,6 +25,7 @@ import {
 } from "../../../store/rules/replication_queue.ts";
 import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../../remote/copy_object.ts";
 import type { OpenTarget } from "../targets/destination.ts";
+import type { QueueRecord } from "../targets/progress_records.ts";
 
 /** Collects changes into bursts, which share commits on both sides. */
 const REPLICATION_SWEEP_MS_MIN = 100;
@@ -87,8 +88,14 @@ export async function findQueuedMs(
   return oldest ? parseEntry(oldest).timeMs : Infinity;
 }
 
+/** Records that a comparison has copied all changes up to a time. */
+export function noteSynced(record: QueueRecord, timeMs: number): void {
+  record.syncedMs = Math.max(record.syncedMs, timeMs);
+}
+
 export class QueueDrain {
   readonly #options: QueueDrainOptions;
+  readonly #record: QueueRecord;
   readonly #queue: EventQueue;
   /** A small new object takes one slot. Others take several, because they may use more memory. */
   readonly #slots = new Semaphore(REPLICATION_CONCURRENCY * REPLICATION_SMALL_PER_SLOT);
@@ -110,6 +117,7 @@ export class QueueDrain {
 
   constructor(options: QueueDrainOptions) {
     this.#options = options;
+    this.#record = options.progress;
     this.#queue = queueOf(options.bucket, options.target.id);
   }
 
@@ -133,19 +141,20 @@ export class QueueDrain {
 
   /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
   async updateSyncedTime(): Promise<void> {
-    const { progress, timers } = this.#options;
+    const { timers } = this.#options;
+    const record = this.#record;
     if (!this.#hasSeenEntries) return;
-    this.#latestMs = Math.max(this.#latestMs, progress.syncedMs);
+    this.#latestMs = Math.max(this.#latestMs, record.syncedMs);
     if (this.#latestMs > timers.now() + CLOCK_SKEW_MS_MAX) this.#latestMs = timers.now();
     const latestMs = this.#latestMs;
     const queuedMs = await findQueuedMs(this.#options);
     const syncedMs = Math.min(latestMs, queuedMs - 1);
-    if (progress.syncedMs > Math.max(syncedMs, timers.now())) {
-      progress.formerSyncedMs = Math.max(progress.syncedMs, progress.formerSyncedMs ?? 0);
+    if (record.syncedMs > Math.max(syncedMs, timers.now())) {
+      record.formerSyncedMs = Math.max(record.syncedMs, record.formerSyncedMs ?? 0);
     }
-    progress.syncedMs = syncedMs;
-    progress.hasBacklog = queuedMs !== Infinity;
-    this.#hasSeenEntries = progress.hasBacklog || this.#latestMs > latestMs;
+    record.syncedMs = syncedMs;
+    record.hasBacklog = queuedMs !== Infinity;
+    this.#hasSeenEntries = record.hasBacklog || this.#latestMs > latestMs;
   }
 
   /**
@@ -245,7 +254,7 @@ export class QueueDrain {
       if (!mustWait && progress.comparedMs === 0) continue;
       const mayWait = mustWait || scan?.pairsSoon === true;
       const isPending = scan?.ensureSearched(event) === false;
-      progress.hasFoundFiles ||= isPending && entry.kind === "found" && !mayBeGrowing;
+      if (isPending && entry.kind === "found" && !mayBeGrowing) noteFoundFiles(progress);
       if (entry.kind === "missing" || (isPending && mayWait)) {
         return isPending;
       }
@@ -265,7 +274,7 @@ export class QueueDrain {
     const entries = events.map(parseEntry);
     const dirty = mergeEntries(key, entries);
     if (entries.some((it) => it.kind === "found" && !isDiscovery(it))) {
-      progress.hasFoundFiles = true;
+      noteFoundFiles(progress);
     }
     const isLarge = entries.some(({ size }) => size > REPLICATION_LARGE_BYTES_MIN);
     const isSmall = dirty.kind === "write" &&

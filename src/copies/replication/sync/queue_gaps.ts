@@ -6,12 +6,18 @@
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
-import { INSPECT_CONCURRENCY, listExtras, type OpenTarget } from "../targets/destination.ts";
+import {
+  INSPECT_CONCURRENCY,
+  listExtras,
+  type OpenTarget,
+  usePastOf,
+} from "../targets/destination.ts";
 import type { PastProgress, Progress } from "../targets/progress.ts";
 import type { Coverage } from "../past/bucket_past.ts";
 import { isCopied } from "../past/past_keeper.ts";
 import { eachPast, findIntactBucketPast } from "../past/past_storage.ts";
 import { findDetachedMs, findRemoval, forgetRemoval } from "../targets/removed_targets.ts";
+import type { CoverageRecord } from "../targets/progress_records.ts";
 
 interface GapContext extends OpenTarget {
   readonly progress: Progress;
@@ -24,7 +30,7 @@ type Sync = (dirty: { key: string; kind: "write" | "missing" }) => Promise<void>
 /** Records that changes from this time on may be missing from the queue. */
 export function openGap(past: PastProgress | undefined, fromMs: number): void {
   if (!past?.keepMs) return;
-  past.unqueuedMs = Math.min(fromMs, past.unqueuedMs ?? Infinity);
+  setUnqueued(past, Math.min(fromMs, past.unqueuedMs ?? Infinity));
   const gaps = past.coverage?.gaps ?? [];
   if (gaps.some((gap) => gap.untilMs === undefined && gap.fromMs <= fromMs)) return;
   const closed = gaps.filter(({ untilMs }) => untilMs !== undefined);
@@ -37,12 +43,13 @@ export async function loadCoverage(
 ): Promise<void> {
   const { past, isBehind } = progress;
   if (!past?.keepMs || !isBehind) return;
-  const record = await destination.usePast?.(findIntactBucketPast);
+  const record = await usePastOf(destination, findIntactBucketPast);
   const { gaps = [], completeMs: knownMs } = past.coverage ?? {};
   if (!record?.keepMs) return setCoverage(past, { gaps });
   if (knownMs !== undefined || record.coverage?.completeMs === undefined) return;
   const { completeMs, gaps: recorded } = record.coverage;
-  past.coverage = { completeMs, gaps: [...gaps, ...recorded] };
+  const own: CoverageRecord = past;
+  own.coverage = { completeMs, gaps: [...gaps, ...recorded] };
   const removal = await findRemoval(store, bucket, target.id);
   if (removal !== undefined) return openGap(past, removal.unsentMs);
   if (completeMs >= target.addedMs) return;
@@ -50,7 +57,7 @@ export async function loadCoverage(
   const isRecorded = recorded.some(({ fromMs }) => fromMs >= detachedMs);
   if (detachedMs > completeMs && !isRecorded) openGap(past, detachedMs);
   // A server that has replaced a lost one does not know when the copy stopped receiving changes.
-  past.unqueuedMs = completeMs;
+  setUnqueued(past, completeMs);
 }
 
 /** Ends the first copy and the open gap, after a comparison that started at `startedMs`. */
@@ -70,13 +77,27 @@ export async function closeGap(context: GapContext, startedMs: number, sync: Syn
   const closed = gaps.map(({ fromMs, untilMs = nowMs }) => ({ fromMs, untilMs }));
   const kept = closed.filter((it) => it.untilMs > (past.horizonMs ?? 0));
   setCoverage(past, { completeMs, gaps: kept });
-  past.unqueuedMs = undefined;
+  setUnqueued(past, undefined);
   await forgetRemoval(store, bucket, target.id);
 }
 
-function setCoverage(past: PastProgress, coverage: Coverage): void {
-  past.coverage = coverage;
+/** Notes that the bucket's record has this coverage. A later coverage stays due. */
+export function noteCoverageRecorded(past: CoverageRecord, coverage: Coverage | undefined): void {
+  if (past.coverage === coverage) past.hasNewCoverage = undefined;
+}
+
+/** Notes that the bucket's record may lack the present coverage. */
+export function noteCoverageDue(past: CoverageRecord): void {
   past.hasNewCoverage = true;
+}
+
+function setUnqueued(past: CoverageRecord, unqueuedMs: number | undefined): void {
+  past.unqueuedMs = unqueuedMs;
+}
+
+function setCoverage(past: CoverageRecord, coverage: Coverage): void {
+  past.coverage = coverage;
+  noteCoverageDue(past);
 }
 
 /** Records the keys that vanished or returned. A comparison skips them, as their copies remain. */
@@ -84,7 +105,7 @@ async function syncPresence(
   { store, bucket, target, destination, signal }: GapContext,
   sync: Sync,
 ): Promise<void> {
-  await destination.usePast?.(async (storage) => {
+  await usePastOf(destination, async (storage) => {
     await eachPast(storage, signal, async ({ key, states: [last] }) => {
       const exists = (await store.index.find({ bucket, key }))?.kind === "object";
       if (exists === (last?.id === undefined)) {

@@ -15,6 +15,7 @@ import { QueueDrain } from "./queue_drain.ts";
 import { REPLICATION_SAVE_MS } from "./object_status.ts";
 import { PastUpkeep } from "./past_upkeep.ts";
 import { holdsVersions, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { renewManifest } from "./update_manifest.ts";
 
 /** The polling interval of an idle queue, which bounds the usual lag. */
 export const REPLICATION_POLL_MS = 250;
@@ -61,7 +62,6 @@ export class Replicator implements AsyncDisposable {
       save: this.save,
       scan: options.isAlone ? options.scan : undefined,
     });
-    options.progress.outage = undefined;
     const unlessHeld = (work: () => Promise<void>) => async (): Promise<void> => {
       if (options.mayCopy?.() !== false) await work();
     };
@@ -73,9 +73,9 @@ export class Replicator implements AsyncDisposable {
       REPLICATION_POLL_MS,
       unlessHeld(() => catchUp.compare()),
     );
-    const { past } = options.progress;
-    if (past !== undefined) {
-      const upkeep = new PastUpkeep({ ...context, copier, past, save: this.save });
+    const { destination, progress: { past } } = options;
+    if (past !== undefined && destination.kind !== "bucket") {
+      const upkeep = new PastUpkeep({ ...context, destination, copier, past, save: this.save });
       background.every("replication past", REPLICATION_POLL_MS, () => upkeep.run());
     }
     if (options.isAlone) {
@@ -85,7 +85,7 @@ export class Replicator implements AsyncDisposable {
     background.every("replication progress", REPLICATION_SAVE_MS, () => this.#update());
   }
 
-  get progress(): Readonly<Progress> {
+  get progress(): Progress {
     return this.#options.progress;
   }
 
@@ -94,9 +94,9 @@ export class Replicator implements AsyncDisposable {
     return this.#drain.isPaced(key);
   }
 
-  /** Makes a new manifest of objects due, because a restore takes a later deletion for a loss. */
+  /** Makes a new manifest of objects due. */
   renewManifest(): void {
-    this.#options.progress.manifestMs &&= 0;
+    renewManifest(this.#options.progress);
   }
 
   /** Stops the work, and stores the final progress. */
@@ -124,7 +124,7 @@ export class Replicator implements AsyncDisposable {
   /** Records a restore's "complete as of" whenever it changes, so an idle server writes nothing. */
   async #recordCompleteTime(): Promise<void> {
     const { store, bucket, target, destination, progress, timers } = this.#options;
-    if (!destination.recordCompleteTime || progress.syncedMs === this.#recordedMs) return;
+    if (destination.kind !== "mirror" || progress.syncedMs === this.#recordedMs) return;
     // The replicator's own target does not show an overflow that began after its start.
     const present = targetsOf((await store.findBucket(bucket))?.settings)
       .find(({ id, changedMs }) => id === target.id && changedMs === progress.changedMs);

@@ -14,6 +14,7 @@ import type { Progress } from "../targets/progress.ts";
 import { recordManifest } from "../targets/manifest_record.ts";
 import { inBatches } from "./walk.ts";
 import { findQueuedMs } from "./queue_drain.ts";
+import type { ManifestTimeRecord } from "../targets/progress_records.ts";
 
 /** Returns whether the bucket has changed since a manifest that is a day old. */
 export function isManifestDue(
@@ -28,10 +29,15 @@ export function isManifestDue(
   return syncedMs > manifestMs && admits(window, dueMs, nowMs);
 }
 
+/** Makes a new manifest due, because a restore takes a deletion since the last one for a loss. */
+export function renewManifest(record: ManifestTimeRecord): void {
+  record.manifestMs &&= 0;
+}
+
 /** Writes a manifest, if the target has them. Throws RemoteError and the errors of the store. */
 export async function updateManifest(context: TargetContext): Promise<void> {
   const { store, destination, progress, holds, target: { serverTargetId } } = context;
-  if (destination.writeManifest === undefined || serverTargetId === undefined) return;
+  if (destination.kind !== "server" || serverTargetId === undefined) return;
   const bucket = await store.findBucket(context.bucket);
   if (bucket === undefined) return;
   const timeMs = Math.floor(holds.clock.nowMs);
@@ -40,7 +46,8 @@ export async function updateManifest(context: TargetContext): Promise<void> {
   const name = await destination.writeManifest({ timeMs, keepMs, keys: listSentKeys(context) });
   await recordManifest(store, serverTargetId, bucket, name);
   // The schedule goes by the system clock, which may be behind.
-  progress.manifestMs = Math.min(timeMs, context.timers.now());
+  const record: ManifestTimeRecord = progress;
+  record.manifestMs = Math.min(timeMs, context.timers.now());
 }
 
 /**

@@ -8,7 +8,6 @@ import { isKey } from "../../../store/names.ts";
 import {
   commonPrefix,
   findRule,
-  isDirectory,
   type ReplicationTarget,
 } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
@@ -53,15 +52,15 @@ export interface CopyOptions {
   readonly pinned?: PinnedObject | undefined;
 }
 
-/** Disposing of a destination aborts its operations. */
-export interface Destination<Listing = unknown> extends Disposable {
+/** A copy of one bucket on S3 has no past. The two other kinds have one. */
+export type Destination = CurrentCopy | PastDestination;
+export type PastDestination = MirrorCopy | ServerCopy;
+
+/** The operations of every kind of copy. Disposing of one aborts its operations. */
+interface Copy<Listing> extends Disposable {
   readonly signal: AbortSignal;
   /** Whether copies that run at the same time share their commits and directory syncs. */
-  readonly sharesSyncs?: boolean;
-  /** The place of the copies, if the target is a single bucket on S3. */
-  readonly remote?: RemoteBucket;
-  /** Whether the copy is encrypted, so that only this server can have written its objects. */
-  readonly isSealed?: boolean;
+  readonly sharesSyncs: boolean;
   /** Throws unless the target can receive copies. */
   ping(options?: PingOptions): Promise<void>;
   /** Waits for operations of this destination. If they take longer, disposes of it and throws. */
@@ -72,20 +71,7 @@ export interface Destination<Listing = unknown> extends Disposable {
    */
   copy(key: string, options: CopyOptions): Promise<CopyResult>;
   /** Runs `work`, which changes only these keys, and looks each of them up only once. */
-  sharingLookups?<T>(keys: readonly string[], work: () => Promise<T>): Promise<T>;
-  /**
-   * Deletes expired content from a target that is too full for `usePast`. Awaits `beforeDeleting`
-   * first, but only if the target is present.
-   */
-  makeRoom?(horizon: Horizon, beforeDeleting: () => Promise<void>): Promise<void>;
-  /** Deletes what interrupted uploads have left, if their versions no longer exist. */
-  deleteAbandoned?(
-    exclusively: (key: string, work: () => Promise<void>) => Promise<void>,
-  ): Promise<void>;
-  /** Gives `work` the storage of the past. A single bucket on S3 has none. */
-  usePast?<T>(work: (storage: PastStorage) => Promise<T>): Promise<T>;
-  /** Gives `work` a mirror's bucket that had this name at `atMs`, as a source for a restore. */
-  readPast?<T>(atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T>;
+  sharingLookups<T>(keys: readonly string[], work: () => Promise<T>): Promise<T>;
   /** Lists the copies of a batch of keys, which spares `inspect` a request for each. */
   list(range: KeyRange): Promise<Listing>;
   /**
@@ -95,15 +81,50 @@ export interface Destination<Listing = unknown> extends Disposable {
   inspect(local: LocalKey, depth: Depth, listing?: Listing): Promise<Finding>;
   /** Returns one page of the keys that only the target has. */
   findExtras(query: ExtrasQuery): Promise<ExtrasPage>;
+}
+
+/** The copy of one bucket on S3, which has only the current objects. */
+export interface CurrentCopy<Listing = unknown> extends Copy<Listing> {
+  readonly kind: "bucket";
+  readonly remote: RemoteBucket;
+}
+
+/** A copy that has all versions, and can keep a past. */
+interface CopyWithPast<Listing> extends Copy<Listing> {
+  /** Gives `work` the storage of the past. */
+  usePast<T>(work: (storage: PastStorage) => Promise<T>): Promise<T>;
   /**
    * Records on the target that a catch-up has visited all local keys. Keys that only the target has
    * and that need an update go to `sync` first. `hasGap` is the field of `Progress`.
    */
-  complete?(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void>;
-  /** Stores the list of what a restore must find. A mirror has its catalog instead. */
-  writeManifest?(draft: ManifestDraft): Promise<ManifestName>;
-  /** Stores the time up to which the copy has all changes. A manifest has its own time. */
-  recordCompleteTime?(timeMs: number): Promise<void>;
+  complete(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void>;
+}
+
+/** A bucket in a mirror, whose catalog lists what a restore must find. */
+export interface MirrorCopy<Listing = unknown> extends CopyWithPast<Listing> {
+  readonly kind: "mirror";
+  /**
+   * Deletes expired content from a mirror that is too full for `usePast`. Awaits `beforeDeleting`
+   * first, but only if the mirror is present.
+   */
+  makeRoom(horizon: Horizon, beforeDeleting: () => Promise<void>): Promise<void>;
+  /** Gives `work` the bucket that had this name at `atMs`, as a source for a restore. */
+  readPast<T>(atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T>;
+  /** Stores the time up to which the copy has all changes. */
+  recordCompleteTime(timeMs: number): Promise<void>;
+}
+
+/** A bucket in the copy of a whole server on S3. */
+export interface ServerCopy<Listing = unknown> extends CopyWithPast<Listing> {
+  readonly kind: "server";
+  /** Whether the copy is encrypted, so that only this server can have written its objects. */
+  readonly isSealed: boolean;
+  /** Deletes what interrupted uploads have left, if their versions no longer exist. */
+  deleteAbandoned(
+    exclusively: (key: string, work: () => Promise<void>) => Promise<void>,
+  ): Promise<void>;
+  /** Stores the list of what a restore must find. */
+  writeManifest(draft: ManifestDraft): Promise<ManifestName>;
 }
 
 /**
@@ -144,12 +165,23 @@ export interface ExtrasPage {
 
 export const INSPECT_CONCURRENCY = 16;
 
+/** Gives `work` the storage of the past. Returns undefined if this kind of copy has none. */
+export async function usePastOf<T>(
+  destination: Destination,
+  work: (storage: PastStorage) => Promise<T>,
+): Promise<T | undefined> {
+  return destination.kind === "bucket" ? undefined : await destination.usePast(work);
+}
+
+export function isEncrypted(destination: Destination): boolean {
+  return destination.kind === "server" && destination.isSealed;
+}
+
 /** Returns the place of the ordinary copies, unless the target is a mirror. */
-export async function findRemote(
-  { target, destination }: OpenTarget,
-): Promise<RemoteBucket | undefined> {
-  if (isDirectory(target)) return undefined;
-  return destination.remote ?? await destination.usePast?.((it) => Promise.resolve(it.ordinary));
+export async function findRemote({ destination }: OpenTarget): Promise<RemoteBucket | undefined> {
+  if (destination.kind === "mirror") return undefined;
+  if (destination.kind === "bucket") return destination.remote;
+  return await destination.usePast((it) => Promise.resolve(it.ordinary));
 }
 
 /** Yields the valid keys under the target's rules that only the target has, one page at a time. */

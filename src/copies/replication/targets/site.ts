@@ -6,7 +6,6 @@
 import type { Background } from "../../../base/async/background.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { Log } from "../../../base/log.ts";
-import type { Problem } from "../../../base/problem.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import type { Capabilities } from "../../remote/capabilities.ts";
@@ -45,34 +44,26 @@ export interface Site {
   update(usage: SiteUsage): Promise<void> | void;
   /** Returns the result of the last check that concerns this bucket, if there was a recent one. */
   findProbe(place: BucketTarget): { readonly outage: string | undefined } | undefined;
-  /** Returns whether a mirror is known to be on the file system of the bucket's own files. */
-  sharesFileSystem?(bucket: string): Promise<boolean>;
 }
 
-/** A site that can hold a whole server. */
-export interface ServerSite extends Site, Partial<AsyncDisposable> {
+/** A site that can hold a whole server, and keep a past. */
+export interface ServerSite extends Site, AsyncDisposable {
   /** Reads the users and settings back. If they are not the present ones, they are saved again. */
   verifyState(): Promise<Finding>;
   /** `buckets` is needed only for `isSaved`. */
   findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth>;
   /** Works like `findHealth`, but first looks for another owner unless this node has done so. */
-  confirmHealth?(server: ServerTarget): Promise<ServerHealth>;
+  confirmHealth(server: ServerTarget): Promise<ServerHealth>;
   /** Returns the deleted buckets whose past has not expired yet. */
-  listDeleted?(): Promise<BucketId[]>;
+  listDeleted(): Promise<BucketId[]>;
   /** Stops listing a deleted bucket of which nothing is left. */
-  forget?(bucket: BucketId): Promise<void>;
+  forget(bucket: BucketId): Promise<void>;
   /** Gives `work` the past of a bucket, which need not exist any more. */
-  usePast?<T>(bucket: BucketId, work: (storage: PastStorage) => Promise<T>): Promise<T>;
+  usePast<T>(bucket: BucketId, work: (storage: PastStorage) => Promise<T>): Promise<T>;
   /** Returns the buckets on the target that are not `counted`, and the size of everything else. */
-  findOthers?(counted: readonly BucketId[]): Promise<OtherBuckets>;
-  /** Returns a problem if a mirror's disk hangs or is nearly full. */
-  findDiskProblem?(): Problem | undefined;
-  /** Names what `--take-over` would replace in a mirror. */
-  previewTakeOver?(): Promise<string[]>;
-  /** Returns the buckets of a mirror that has a state which this server has lost. */
-  findDivergedBuckets?(): Promise<readonly BucketInfo[] | undefined>;
+  findOthers(counted: readonly BucketId[]): Promise<OtherBuckets>;
   /** Makes the first check of a target that was just added. Any node may call this. */
-  start?(server: ServerTarget): Promise<void>;
+  start(server: ServerTarget): Promise<void>;
 }
 
 export interface OtherBuckets {

@@ -84,7 +84,7 @@ export class DeletedBuckets implements AsyncDisposable {
     // A mirror applies the queue when it deletes its own bucket.
     if (server === undefined || isDirectory(server)) return false;
     const known = (await listDeletedEntries(store)).filter(({ url }) => url === server.url);
-    const deleted = await sites.ofServer(server).listDeleted?.() ?? [];
+    const deleted = await sites.ofServer(server).listDeleted();
     return deleted.some((it) => it.name === bucket && !known.map(originOf).includes(originOf(it)));
   }
 
@@ -106,7 +106,7 @@ export class DeletedBuckets implements AsyncDisposable {
       const old = known.find(isSame);
       const deletedMs = placeRecorded(holds.clock, old?.deletedMs ?? holds.clock.nowMs);
       const entry = { url, name, createdMs, origin, deletedMs, isUnknown, bytes: 0 };
-      const kept = await site.usePast?.(entry, async (storage) => {
+      const kept = await site.usePast(entry, async (storage) => {
         const found = await findBucketPast(storage);
         const record = found === "damaged" ? undefined : found;
         const isExplained = old
@@ -121,9 +121,9 @@ export class DeletedBuckets implements AsyncDisposable {
           : undefined;
       });
       if (kept) left.push(kept);
-      else await site.forget?.(entry);
+      else await site.forget(entry);
     };
-    for (const bucket of await site.listDeleted?.() ?? []) await visit(bucket);
+    for (const bucket of await site.listDeleted()) await visit(bucket);
     for (const bucket of known) if (bucket.isUnknown && server?.keepMs) await visit(bucket, true);
     const bytes = server?.keepMs && await this.#measureOthers(server, left, visit);
     if (bytes) left.push({ url, name: "", createdMs: 0, deletedMs: 0, bytes });
@@ -152,11 +152,11 @@ export class DeletedBuckets implements AsyncDisposable {
     const last = this.#others.get(server.url);
     if (last?.state === state) return last.bytes;
     const covered = (await store.listBuckets()).filter((bucket) => covers(server, bucket));
-    const findOthers = () => sites.ofServer(server).findOthers?.([...covered, ...deleted]);
+    const findOthers = () => sites.ofServer(server).findOthers([...covered, ...deleted]);
     const others = await findOthers();
     const { length } = deleted;
-    for (const bucket of others?.buckets ?? []) await visit(bucket, true);
-    const bytes = (deleted.length > length ? await findOthers() : others)?.bytes ?? 0;
+    for (const bucket of others.buckets) await visit(bucket, true);
+    const { bytes } = deleted.length > length ? await findOthers() : others;
     this.#others.set(server.url, { state, bytes });
     return bytes;
   }

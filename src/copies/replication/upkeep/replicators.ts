@@ -34,6 +34,8 @@ import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "../sync
 import type { Sites } from "../sites.ts";
 import { isManifestDue } from "../sync/update_manifest.ts";
 import { discardEndedUploads } from "./ended_uploads.ts";
+import { countLostDeletions } from "../targets/failures.ts";
+import { noteFoldersChanged } from "../sync/folder_hashes.ts";
 
 /** The number of derived targets that run at a time. One more starts each second if others wait. */
 const AWAKE_MAX = 16;
@@ -172,12 +174,7 @@ export class Replicators implements AsyncDisposable {
       if (!progress?.past || (progress.outage ?? progress.past.error ?? startError)) return false;
       // The queue is about to wake a replicator that is not running.
       if (replicator === undefined) return true;
-      if (!asked.has(progress)) {
-        const past = progress.past;
-        const timeMs = timers.now();
-        past.changedFolders = past.foldersChangedMs ? undefined : scope && { ...scope, timeMs };
-        past.foldersChangedMs = timeMs;
-      }
+      if (!asked.has(progress)) noteFoldersChanged(progress.past, timers.now(), scope);
       asked.add(progress);
       return progress.past.foldersChangedMs !== undefined;
     };
@@ -205,7 +202,8 @@ export class Replicators implements AsyncDisposable {
         const limit = Math.min(left, REPLICATION_BATCH_MAX);
         const events = await store.index.listEvents(queueOf(bucket, target.id), limit);
         if (events.length === 0) return;
-        progress.lostDeletions += events.filter((it) => parseEntry(it).kind === "delete").length;
+        const deletions = events.filter((it) => parseEntry(it).kind === "delete");
+        countLostDeletions(progress, deletions.length);
         for (const { timeMs, unseenMs } of events.map(parseEntry)) {
           openGap(progress.past, unseenMs ?? timeMs);
         }

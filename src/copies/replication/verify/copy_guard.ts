@@ -25,12 +25,12 @@ import { CLOCK_SKEW_MS_MAX } from "../sync/queue_drain.ts";
 import { QueueSearch } from "./queue_search.ts";
 import {
   addFailures,
-  type Failure,
   isProgressComplete,
   isSent,
   loadProgress,
   type Progress,
 } from "../targets/progress.ts";
+import type { Failure } from "../targets/failures.ts";
 import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "../targets/server_target.ts";
 import type { Sites, SitesOptions } from "../sites.ts";
 import { type DeclaredTarget, normalizeUrl } from "../targets/target_store.ts";

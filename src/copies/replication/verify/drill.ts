@@ -5,7 +5,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { count, formatBytes } from "../../../base/quantities.ts";
 import type { Store } from "../../../store/store.ts";
 import { preventsRestore } from "../../../jobs/finding.ts";
-import type { BucketTarget } from "../targets/destination.ts";
+import { type BucketTarget, usePastOf } from "../targets/destination.ts";
 import { listLocalKeys, type LocalKey, sizeOf } from "../format/local_keys.ts";
 import { resendLost } from "../sync/lost_copies.ts";
 import { loadKnownPast, OVER_BUDGET, verifyPastSample } from "./verify_past.ts";
@@ -104,7 +104,7 @@ export async function runDrill(
     using destination = await sites.open(place, signal);
     const part = { suspects: earlier.map(({ key }) => key), keysMax: DRILL_PASTS_MAX, admit };
     const sample = { ...part, known: past };
-    const findings = await destination.usePast?.((storage) => verifyPastSample(storage, sample));
+    const findings = await usePastOf(destination, (storage) => verifyPastSample(storage, sample));
     for (const { key, kind, reason } of findings?.filter((it) => it.kind !== "verified") ?? []) {
       if (kind === "different") failures.push({ bucket, key, reason });
       else {

@@ -5,7 +5,7 @@ import { isSelected } from "../../restore/plan/restore_contract.ts";
 import { stateIdOf } from "../past/key_past.ts";
 import type { PastStorage } from "../past/past_storage.ts";
 import { readQueue } from "../sync/lost_copies.ts";
-import type { OpenTarget } from "../targets/destination.ts";
+import { type OpenTarget, usePastOf } from "../targets/destination.ts";
 import { loadProgress } from "../targets/progress.ts";
 
 /**
@@ -40,8 +40,10 @@ export async function* listUnsent(
   for (const key of new Set([...queued, ...failures.map((it) => it.key)])) {
     const present = isSelected(path, key) ? await store.index.find({ bucket, key }) : undefined;
     if (present?.kind !== "object") continue;
-    const copied = await destination.usePast?.(async (storage) =>
-      storage.folder?.isSealed ? (await storage.findKey(key)).current : undefined
+    const copied = await usePastOf(
+      destination,
+      async (storage) =>
+        storage.folder?.isSealed ? (await storage.findKey(key)).current : undefined,
     );
     if (copied && copied.id !== stateIdOf(present.info)) yield key;
   }

@@ -9,7 +9,7 @@ import { allVersions } from "../../../store/all_versions.ts";
 import type { Store } from "../../../store/store.ts";
 import { contains, needsAttention, type RestoreJob } from "../../restore_job.ts";
 import type { ChangeCounter } from "../sync/change_counter.ts";
-import type { OpenTarget } from "../targets/destination.ts";
+import { isEncrypted, type OpenTarget, usePastOf } from "../targets/destination.ts";
 import { type Holds, LAPSE_MS } from "../targets/holds.ts";
 import { hasReappeared } from "../past/key_past.ts";
 import { findIntactPast } from "../past/past_storage.ts";
@@ -73,11 +73,11 @@ export async function isRemovalRecorded(
   key: string,
   acceptsUnexplained = false,
 ): Promise<boolean> {
-  return await destination.usePast?.(async (storage) => {
+  return await usePastOf(destination, async (storage) => {
     const past = await findIntactPast(storage, key);
     const last = past?.states[0];
     if (!past || !last || last.id !== undefined) return false;
     if (last.isUnexplained && !acceptsUnexplained) return false;
-    return !destination.isSealed || !hasReappeared(past, (await storage.findKey(key)).current);
+    return !isEncrypted(destination) || !hasReappeared(past, (await storage.findKey(key)).current);
   }) ?? false;
 }

@@ -11,7 +11,13 @@ import {
   holdsVersions,
 } from "../../../store/rules/replication_targets.ts";
 import type { DifferenceKind } from "../../../jobs/finding.ts";
-import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
+import {
+  type Depth,
+  INSPECT_CONCURRENCY,
+  isEncrypted,
+  type OpenTarget,
+  usePastOf,
+} from "../targets/destination.ts";
 import { readVersions, sizeOf } from "../format/local_keys.ts";
 import { CHANGING, isLost, NOT_COPIED_YET, readQueue, resendLost } from "../sync/lost_copies.ts";
 import { loadKnownPast, type PastPage, verifyPastPage } from "./verify_past.ts";
@@ -130,13 +136,12 @@ export async function verifyBatch(
     : await inspectNext(open, { depth, deletesExtra }, position);
   const { findings: present, deleted } = await settleExtras(open, step, query);
   const past = depth === "bytes" && step.next === undefined && open.target.keepMs
-    ? await open.destination.usePast?.(async (storage) =>
+    ? await usePastOf(open.destination, async (storage) =>
       verifyPastPage(storage, pastAfter, {
         known: await loadKnownPast(open.store, open),
         bytesMax: batchBytesOf(open.target),
         acceptsLosses: acceptsLosses || deletesExtra,
-      })
-    )
+      }))
     : undefined;
   const next = past?.next ? PAST_POSITION + past.next : step.next;
   if (next === undefined) present.push(...await verifyManifest(open, open.targets));
@@ -204,7 +209,7 @@ async function inspectNext(
   // An object that only the target has is expected unless its rule copies deletions.
   const takesAll = deletesExtra === true;
   // The past of an encrypted copy accounts for each such object, unless it was put back.
-  const coversAll = takesAll || Boolean(destination.isSealed && target.keepMs);
+  const coversAll = takesAll || Boolean(isEncrypted(destination) && target.keepMs);
   if (!coversAll && !copiesDeletions(target)) return { findings: [], next: undefined };
   const covers = (key: string): boolean => {
     const rule = findRule(target, key);
@@ -384,7 +389,7 @@ async function deleteExtra(
 ): Promise<KeyFinding | undefined> {
   // The extra copy may be the only content of a state that is due. The next expiry counts it.
   const usage = { objects: 0, bytes: 0 };
-  const past = keepMs ? await destination.usePast?.((it) => findIntactPast(it, key)) : undefined;
+  const past = keepMs ? await usePastOf(destination, (it) => findIntactPast(it, key)) : undefined;
   // An expired state needs no record, for which a full target would have no room.
   const isExpired = past?.states.every(({ id }) => id === undefined);
   const keeping = keepMs && !isExpired

@@ -65,12 +65,11 @@ export async function verifyDeleted(
     const record = async (verdict: Verdict) =>
       recordCheck(store, await copies.sites.listPlaces(server.url), "read", verdict);
     const page = await copies.sites.ofServer(server)
-      .usePast?.(bucket, (storage) => verifyPastPage(storage, after.slice(1), options))
+      .usePast(bucket, (storage) => verifyPastPage(storage, after.slice(1), options))
       .catch(async (error) => {
         if (error instanceof RemoteError) await record(judgeError(error));
         throw error;
       });
-    if (page === undefined) continue;
     const batch = tallyPast(page);
     const state = batch.differences.length > 0 || after.startsWith(FAILED) ? FAILED : PASSING;
     const hasPassed = state === PASSING && page.next === undefined;
@@ -101,7 +100,7 @@ async function* eachDeleted(
 ): AsyncGenerator<[ServerTarget, BucketId]> {
   for (const server of await serverTargets.list()) {
     if (!server.keepMs || server.id !== idOfName(name ?? server.id)) continue;
-    for (const bucket of await sites.ofServer(server).listDeleted?.() ?? []) {
+    for (const bucket of await sites.ofServer(server).listDeleted()) {
       yield [server, bucket];
     }
   }

@@ -22,13 +22,13 @@ export async function verifyManifest(
   { store, bucket, target, destination }: OpenTarget,
   targets: TargetStore,
 ): Promise<KeyFinding[]> {
-  if (destination.writeManifest === undefined || target.serverTargetId === undefined) return [];
+  if (destination.kind !== "server" || target.serverTargetId === undefined) return [];
   // A copy that starts again, as on an emptied target, is about to replace its manifest.
   if ((await loadProgress(store, bucket, target)).isBehind) return [];
   const info = await requireBucket(store, bucket);
   const [saved] = await withManifests(store, target.serverTargetId, [{ info, hasObjects: true }]);
   try {
-    const isIntact = await destination.usePast?.(async (storage) => {
+    const isIntact = await destination.usePast(async (storage) => {
       if (saved?.manifest === undefined || !(storage instanceof RemotePast)) return true;
       const { root } = storage.folder.place;
       const account = new Account();
