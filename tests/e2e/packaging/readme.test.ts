@@ -64,7 +64,8 @@ function listPages(): URL[] {
 /** Returns the runnable examples: blocks marked `sh`, and indented blocks that start a server. */
 function readBlocks(page: URL): string[] {
   const text = Deno.readTextFileSync(page);
-  const startsServer = /(?:^| )zs3(?: --.*)?$/m;
+  // zs3 must be the command, because a line such as `systemctl disable zs3` would really run.
+  const startsServer = /^ *(?:\w+=\S+ )*zs3(?: --.*)?$/m;
   return Array.from(
     text.matchAll(/^```(\w+)\n(.*?)^```$|^ {4}\S[^\n]*\n(?:^ {4}[^\n]*\n)*/gms),
     ([all, language, fenced = ""]) => {
