@@ -23,7 +23,6 @@ import {
 } from "./targets/server_target.ts";
 import type { ServerHealth } from "./targets/site.ts";
 import type { Replicator } from "./sync/replicator.ts";
-import { isCache } from "../../store/quota.ts";
 import { isBeingEdited, longestPauseMs } from "./sync/edit_backoff.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
 import {
@@ -227,11 +226,10 @@ async function measure(
   const events = lagMs > LIMITS.replicationLagMsMax
     ? await store.index.listEvents(queue, LIMITS.listKeysMax)
     : [];
-  const mayPause = !isCache(store.knownSettings(queue.bucket));
   const isOverdue = Map.groupBy(events, ({ key }) => key).entries().some(([key, ofKey]) => {
     const entries = ofKey.map(parseEntry);
     // A restart forgets the pauses, but not the entries that have waited for them.
-    const isPaced = mayPause && (replicator?.isPaced(key) || isBeingEdited(entries));
+    const isPaced = replicator?.isPaced(key) || isBeingEdited(entries);
     return entries.some((it) => it.timeMs + (isPaced ? longestPauseMs(it) : 0) < dueMs);
   });
   return { waiting: queue.waiting, lagMs, isOverdue };

@@ -181,13 +181,14 @@ Deno.test("a wait ends a pause, and a cluster has none", async () => {
   assertEquals(await simulate("write", GiB, 1, 4, { growth: 1, isCluster: true }), [0, 1, 2, 3]);
 });
 
-Deno.test("a bucket has no pause from the moment at which it evicts", async () => {
-  const simulateQuota = (whenFull: string) => {
+Deno.test("a bucket that evicts pauses until the paused keys take half of it", async () => {
+  const simulateQuota = (whenFull: string, bytes: number) => {
     const onStep = (_queue, world) => {
-      if (world.second === 3) world.settings = { quota: JSON.stringify({ bytes: GiB, whenFull }) };
+      if (world.second === 3) world.settings = { quota: JSON.stringify({ bytes, whenFull }) };
     };
     return simulate("write", 8 * MiB, 1, 7, { growth: 1, onStep });
   };
-  assertEquals(await simulateQuota("evict"), [0, 1, 4, 5, 6]);
-  assertEquals(await simulateQuota("refuse"), [0, 1, 31]);
+  assertEquals(await simulateQuota("evict", 17 * MiB), [0, 1, 31]);
+  assertEquals(await simulateQuota("evict", 15 * MiB), [0, 1, 4, 5, 6]);
+  assertEquals(await simulateQuota("refuse", 15 * MiB), [0, 1, 31]);
 });

@@ -343,7 +343,13 @@ test("an object with an old date counts as sent only after its arrival", async (
   const withNewMetadata = { ...later, modifiedMs: later.arrivedMs, arrivedMs: 1000 };
   assertEquals(await statusOf(withNewMetadata), "PENDING");
   const sites = { open: () => Promise.reject(new RemoteError("Unreachable", "it is down")) };
-  const guard = new CopyGuard({ store: local.store, declared: [], timers: systemTimers, sites });
+  const guard = new CopyGuard({
+    store: local.store,
+    declared: [],
+    timers: systemTimers,
+    sites,
+    hurry() {},
+  });
   await using check = await guard.open(bucket);
   assertEquals(await check.findHold(info), undefined);
   assertEquals(await check.findHold(later), "it has not been copied yet");

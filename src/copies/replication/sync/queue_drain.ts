@@ -9,7 +9,7 @@ import { Semaphore } from "../../../base/async/semaphore.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import { MiB } from "../../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
-import { isCache } from "../../../store/quota.ts";
+import { findQuota } from "../../../store/quota.ts";
 import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
 import { EditBackoff } from "./edit_backoff.ts";
 import type { DirtyKey } from "../targets/failures.ts";
@@ -42,6 +42,8 @@ const WAITING_KEY_REST_MS = 0.05;
 const GROWING_SEARCHES_MAX = 10;
 /** The number of entries of a paused key from which the redundant ones are removed. */
 const PAUSED_ENTRIES_MAX = 16;
+/** The share of an evicting bucket that paused keys may take. The line needs time to send them. */
+const PAUSED_SHARE_MAX = 0.5;
 /** A change that lies further in the future was dated by a wrong clock. */
 export const CLOCK_SKEW_MS_MAX = 3_600_000;
 
@@ -114,6 +116,8 @@ export class QueueDrain {
   #postponed: ReadonlySet<string> = new Set();
   /** The keys that waited for a search in the last sweep. */
   #waiting: ReadonlySet<string> = new Set();
+  /** The paused keys whose space is needed. */
+  readonly #hurried = new Set<string>();
 
   constructor(options: QueueDrainOptions) {
     this.#options = options;
@@ -136,7 +140,12 @@ export class QueueDrain {
 
   /** Returns whether the key changes so often that its copies are spaced out. */
   isPaced(key: string): boolean {
-    return this.#mayPause() && this.#backoff.has(key);
+    return this.#backoff.has(key);
+  }
+
+  /** Ends the key's pause, because an eviction or an expiry waits for its copy. */
+  hurry(key: string): void {
+    if (this.isPaced(key)) this.#hurried.add(key);
   }
 
   /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
@@ -187,8 +196,11 @@ export class QueueDrain {
       after = events.at(-1);
       await yieldToEventLoop();
     }
+    const isCrowded = this.#isCrowded(edited);
     for (const [key, events] of edited) {
-      const isDue = events.some((it) => scan?.isUrgent(it)) ||
+      const isDue = isCrowded || this.#hurried.has(key) || events.some((it) =>
+        scan?.isUrgent(it)
+      ) ||
         this.#backoff.isDue(key, events.map(parseEntry), timers.elapsed());
       if (isDue && !waiting.has(key)) hasStarted = await this.#start(key, events);
       else if (events.length >= PAUSED_ENTRIES_MAX) await this.#removeRedundant(events);
@@ -198,14 +210,13 @@ export class QueueDrain {
     return hasStarted;
   }
 
-  /**
-   * Returns whether the copies of a busy key may be spaced out. In a cluster, nothing grows in
-   * place, and a wait on another node could not end a pause. A bucket that evicts may need a key's
-   * space for the next write, and a slow line could not make up for the pause by then.
-   */
-  #mayPause(): boolean {
-    const { store, bucket, scan } = this.#options;
-    return scan !== undefined && !isCache(store.knownSettings(bucket));
+  /** Returns whether the paused keys take so much of a bucket that evicts that it needs the room. */
+  #isCrowded(paused: ReadonlyMap<string, readonly QueuedEvent[]>): boolean {
+    const { store, bucket } = this.#options;
+    const quota = paused.size > 0 ? findQuota(store.knownSettings(bucket)) : undefined;
+    if (quota?.whenFull !== "evict") return false;
+    const sizes = paused.values().flatMap((events) => events.slice(-1).map(parseEntry));
+    return sizes.reduce((sum, { size }) => sum + size, 0) > PAUSED_SHARE_MAX * quota.bytes;
   }
 
   /**
@@ -270,7 +281,7 @@ export class QueueDrain {
 
   /** Waits for a free slot, and then copies the key in the background. */
   async #start(key: string, events: readonly QueuedEvent[]): Promise<true> {
-    const { copier, background, progress, timers, signal } = this.#options;
+    const { copier, background, progress, scan, timers, signal } = this.#options;
     const entries = events.map(parseEntry);
     const dirty = mergeEntries(key, entries);
     if (entries.some((it) => it.kind === "found" && !isDiscovery(it))) {
@@ -289,7 +300,9 @@ export class QueueDrain {
         this.#busy.delete(key);
         return;
       }
-      if (this.#mayPause()) this.#backoff.noteCopy(key, entries, timers.elapsed());
+      // In a cluster, nothing grows in place, and a wait on another node could not end a pause.
+      if (scan !== undefined) this.#backoff.noteCopy(key, entries, timers.elapsed());
+      this.#hurried.delete(key);
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
       // A recorder would count the object as unsent for as long as its entries are queued.

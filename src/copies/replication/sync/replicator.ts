@@ -94,6 +94,11 @@ export class Replicator implements AsyncDisposable {
     return this.#drain.isPaced(key);
   }
 
+  /** Ends the pause between two copies of the key. */
+  hurry(key: string): void {
+    this.#drain.hurry(key);
+  }
+
   /** Makes a new manifest of objects due. */
   renewManifest(): void {
     renewManifest(this.#options.progress);

@@ -44,6 +44,8 @@ export interface CopyGuardOptions
   extends Pick<SitesOptions, "store" | "targets" | "declared" | "isAlone" | "timers"> {
   readonly sites: Pick<Sites, "open">;
   readonly isInFlight: (target: BucketTarget, key: string) => boolean;
+  /** Ends the pause between two copies of a busy key. */
+  readonly hurry: (target: BucketTarget, key: string) => void;
 }
 
 const NOT_CONFIRMED = "its replication target did not confirm the copy";
@@ -129,9 +131,12 @@ class TargetCheck implements AsyncDisposable {
   }
 
   async findHold(info: ObjectInfo, isDeleted: boolean): Promise<string | undefined> {
-    const { store, bucket, target, isDown, timers } = this.#options;
+    const { store, bucket, target, isDown, hurry, timers } = this.#options;
     // An existing copy is not enough for these keys, because the pending change may be a deletion.
-    if (await this.queue.has(info.key)) return isDown ? NOT_COPIED : BEING_COPIED;
+    if (await this.queue.has(info.key)) {
+      hurry({ bucket, target }, info.key);
+      return isDown ? NOT_COPIED : BEING_COPIED;
+    }
     // A failure is stored before its entry leaves the queue, so the whole queue is read first.
     const progress = await (this.#progress ??= loadProgress(store, bucket, target));
     if (progress.failures.some(({ key }) => key === info.key)) return "copying it has failed";
