@@ -41,8 +41,8 @@ export class Background implements AsyncDisposable {
   }
 
   /**
-   * Runs `work` now, and again `intervalMs` after each run ends. Returns a function that triggers
-   * the next run immediately, or as soon as the current run ends.
+   * Runs `work` now, and again about `intervalMs` after each run ends. Returns a function that
+   * triggers the next run immediately, or as soon as the current run ends.
    */
   every(what: string, intervalMs: number, work: () => Promise<void>): () => void {
     let wake = new AbortController();
@@ -52,7 +52,7 @@ export class Background implements AsyncDisposable {
         const stop = () => wake.abort();
         this.#stopping.signal.addEventListener("abort", stop);
         await this.attempt(what, work);
-        await sleep(this.#timers, intervalMs, wake.signal);
+        await sleep(this.#timers, intervalMs, wake.signal, true);
         this.#stopping.signal.removeEventListener("abort", stop);
       }
     };

@@ -8,22 +8,30 @@ export interface Timers extends Clock {
   elapsed(): number;
   /**
    * Calls `callback` once after `ms`. Returns a cancel function, which is safe to call repeatedly
-   * or after the timer has fired.
+   * or after the timer has fired. A periodic timer may move to the nearest tick that others share.
    */
-  after(ms: number, callback: () => void): () => void;
+  after(ms: number, callback: () => void, isPeriodic?: boolean): () => void;
   /** Yields to the I/O that is ready. A simulation omits it, because it has no event loop. */
   nextTurn?(): Promise<void>;
 }
+
+/** The spacing of the shared ticks. A wake-up costs an idle server more than most of its tasks. */
+const TICK_MS = 250;
 
 export const systemTimers: Timers = {
   now: systemClock.now,
   nextTurn,
   elapsed: () => performance.now(),
-  after(ms, callback) {
-    const timer = setTimeout(callback, ms);
+  after(ms, callback, isPeriodic = false) {
+    const timer = setTimeout(callback, isPeriodic && ms >= TICK_MS ? untilNearestTick(ms) : ms);
     return () => clearTimeout(timer);
   },
 };
+
+function untilNearestTick(ms: number): number {
+  const nowMs = performance.now();
+  return Math.ceil(Math.round((nowMs + ms) / TICK_MS) * TICK_MS - nowMs);
+}
 
 /** The number of intervals into which a timeout is split in order to detect process pauses. */
 const PARTS = 4;
@@ -69,7 +77,12 @@ export function afterExcludingPauses(timers: Timers, ms: number, callback: () =>
 }
 
 /** Resolves after `ms`, or as soon as `signal` is aborted. Never rejects. */
-export function sleep(timers: Timers, ms: number, signal?: AbortSignal): Promise<void> {
+export function sleep(
+  timers: Timers,
+  ms: number,
+  signal?: AbortSignal,
+  isPeriodic = false,
+): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   if (signal?.aborted) return Promise.resolve();
   const end = () => {
@@ -77,7 +90,7 @@ export function sleep(timers: Timers, ms: number, signal?: AbortSignal): Promise
     signal?.removeEventListener("abort", end);
     resolve();
   };
-  const cancel = timers.after(ms, end);
+  const cancel = timers.after(ms, end, isPeriodic);
   signal?.addEventListener("abort", end);
   return promise;
 }

@@ -1,6 +1,7 @@
 /** Tests the system timers and pause-aware timeouts. */
 
 import { assert, assertEquals } from "@std/assert";
+import { Background } from "../../../src/base/async/background.ts";
 import { nextTurn, TURNS_PER_POLL } from "../../../src/base/async/concurrency.ts";
 import { afterExcludingPauses, systemTimers } from "../../../src/base/async/timers.ts";
 import { StepTimers } from "../../support/step_timers.ts";
@@ -26,6 +27,28 @@ Deno.test("timers fire once when due, in scheduling order", async () => {
   systemTimers.after(20, note("b", 30));
   await last.promise;
   assertEquals(called, ["a", "b", "c"]);
+});
+
+Deno.test("periodic tasks that start at different times wake the process together", async () => {
+  const { setTimeout } = globalThis;
+  const dueMs: number[] = [];
+  let nowMs = 0;
+  await using restored = new AsyncDisposableStack();
+  restored.defer(() => {
+    globalThis.setTimeout = setTimeout;
+    delete performance.now;
+  });
+  performance.now = () => nowMs;
+  globalThis.setTimeout = (callback, ms) => {
+    if (ms > 1) dueMs.push(nowMs + ms);
+    return setTimeout(callback, ms);
+  };
+  const background = restored.use(new Background(systemTimers, () => {}));
+  for (nowMs of [910, 1000, 1090]) {
+    background.every("a task", 60_000, () => Promise.resolve());
+    await nextTurn();
+  }
+  assertEquals(dueMs, [61_000, 61_000, 61_000]);
 });
 
 Deno.test("a cancelled timer does not fire, even if an earlier callback cancelled it", async () => {

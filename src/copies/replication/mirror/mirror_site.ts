@@ -34,7 +34,7 @@ import type { BucketId } from "../../remote/marker.ts";
 import { listReplaced, retireEarlierBuckets } from "./take_over_mirror.ts";
 
 /** The interval of the checks, which bounds the lag of settings and users. */
-const MIRROR_CHECK_MS = 500;
+const MIRROR_CHECK_MS = 1_000;
 
 /** The services of a standalone server that mirrors need. */
 export type Mirroring = Pick<
