@@ -34,6 +34,14 @@ export function admits(window: DailyWindow | undefined, dueMs: number, nowMs: nu
   return dueMs <= lastOpeningMs(window, nowMs) && isOpen(window, nowMs);
 }
 
+/**
+ * Returns whether work that runs once in each opening may run again. A last run in the future was
+ * dated by a wrong clock, and postpones nothing.
+ */
+export function admitsAgain(window: DailyWindow, lastMs: number, nowMs: number): boolean {
+  return admits(window, lastMs > nowMs ? -Infinity : lastMs + 1, nowMs);
+}
+
 /** Returns the window for work with this interval. Work that runs more than daily has none. */
 export function windowFor(window: DailyWindow, intervalMs: number): DailyWindow | undefined {
   return intervalMs >= DAY_MS ? window : undefined;

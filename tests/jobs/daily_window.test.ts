@@ -1,7 +1,7 @@
 /** Tests the daily window, in local time. */
 
 import { assertEquals, assertThrows } from "@std/assert";
-import { admits, nextOpeningMs } from "../../src/jobs/daily_window.ts";
+import { admits, admitsAgain, nextOpeningMs } from "../../src/jobs/daily_window.ts";
 import { parseDailyWindow } from "../../src/server/config/flags/values.ts";
 
 const at = (day: number, hour: number) => new Date(2027, 0, day, hour).getTime();
@@ -18,6 +18,12 @@ Deno.test("a window with an end admits nothing outside it, also across midnight"
   const times = [at(5, 21), at(5, 22), at(6, 1), at(6, 2), at(6, 22)];
   const admitted = times.map((now) => admits(window, at(1, 0), now));
   assertEquals(admitted, [false, true, true, false, true]);
+});
+
+Deno.test("a run that a wrong clock has dated in the future postpones no other", () => {
+  const window = parseDailyWindow("03:00");
+  const lastRuns = [at(5, 4), at(6, 3), at(20, 4)];
+  assertEquals(lastRuns.map((last) => admitsAgain(window, last, at(6, 5))), [true, false, true]);
 });
 
 Deno.test("malformed windows are refused", () => {

@@ -13,8 +13,26 @@ function failures(status: number, length: number, fromMs = 0, stepMs = 0) {
   );
 }
 
+/** Returns a report whose calls take their elapsed time. `clock.leadMs` sets the clock. */
+function openReport() {
+  const clock = { elapsedMs: 0, leadMs: 0 };
+  const timers = { elapsed: () => clock.elapsedMs, now: () => clock.elapsedMs + clock.leadMs };
+  const requests = new FailedRequests(timers);
+  return {
+    clock,
+    add(lines) {
+      clock.elapsedMs = lines.at(-1).timeMs;
+      requests.add(lines);
+    },
+    listProblems(others, elapsedMs: number) {
+      clock.elapsedMs = elapsedMs;
+      return requests.listProblems(others);
+    },
+  };
+}
+
 function countProblems(lines, nowMs: number, others = []): number {
-  const requests = new FailedRequests();
+  const requests = openReport();
   requests.add(lines);
   return requests.listProblems(others, nowMs).length;
 }
@@ -27,8 +45,20 @@ Deno.test("one retried request, a failover and rare failures are no problem", ()
 
 Deno.test("recurring failures are a problem until ten minutes after the last one", () => {
   assertEquals(countProblems(failures(503, 6, 0, 6_000), 30_000), 1);
-  const counts = [599_000, 600_000, -3_600_000].map((ms) => countProblems(failures(500, 6), ms));
-  assertEquals(counts, [1, 0, 0]);
+  const counts = [599_000, 600_000].map((ms) => countProblems(failures(500, 6), ms));
+  assertEquals(counts, [1, 0]);
+});
+
+Deno.test("setting the clock neither ends nor prolongs the problem", () => {
+  for (const leadMs of [3_600_000, -3_600_000]) {
+    for (const isSetBeforeSample of [true, false]) {
+      const requests = openReport();
+      if (isSetBeforeSample) requests.clock.leadMs = leadMs;
+      requests.add(failures(500, 6, 1000));
+      requests.clock.leadMs = leadMs;
+      assertEquals([599_000, 601_000].map((ms) => requests.listProblems([], ms).length), [1, 0]);
+    }
+  }
 });
 
 Deno.test("a success ends the problem early, and soonest for the key that failed", () => {
@@ -44,7 +74,7 @@ Deno.test("an unrelated problem hides no failure", () => {
 });
 
 Deno.test("explained failures end with their cause, and later ones count again", () => {
-  const requests = new FailedRequests();
+  const requests = openReport();
   requests.add(failures(500, 6));
   assertEquals(requests.listProblems(missing("one"), 0), []);
   requests.add(failures(500, 6, 5_000));

@@ -2,6 +2,8 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { diskFiles } from "../../src/base/disk/files.ts";
+import { DAY_MS } from "../../src/base/quantities.ts";
+import { ServerClock } from "../../src/jobs/clock/server_clock.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { describeLostAcls } from "../../src/standalone/files/foreign_acls.ts";
 import { BUCKET, put } from "../contract/object_store/support.ts";
@@ -36,5 +38,16 @@ for (const isCopied of [true, false]) {
     assertEquals([withAcl.has(ino), mode & 0o777], isCopied ? [true, 0o664] : [false, 0o600]);
     const notes = describeLostAcls(diskFiles, dataDir).join();
     assertMatch(notes, isCopied ? /^$/ : /photos lose their NFSv4 ACL.*photos\/key$/);
+
+    // The note lasts its 30 days although the clock is set forward by a year.
+    const time = { elapsedMs: 0, leadMs: 0 };
+    const now = () => Date.now() + time.elapsedMs + time.leadMs;
+    await using clock = new ServerClock({ timers: { now, elapsed: () => time.elapsedMs } });
+    time.leadMs = 365 * DAY_MS;
+    const notesAfter = (days: number) => {
+      time.elapsedMs = days * DAY_MS;
+      return describeLostAcls(diskFiles, dataDir, clock.readAges()).join();
+    };
+    assertEquals([0, 29, 31].map(notesAfter), [notes, notes, ""]);
   });
 }

@@ -34,7 +34,7 @@ export function watchActivity(
 ): Activity {
   const recent = new RecentLog();
   const history = new RequestHistory();
-  const failures = new FailedRequests();
+  const failures = new FailedRequests(timers);
   let hasFailed = false;
   const count = async () => {
     const threads = await measure(recent.followers.size > 0 ? FOLLOWED_LINES_MAX : undefined);

@@ -1,9 +1,11 @@
 /**
  * Reports requests that keep failing with the server's own errors, if no other problem explains
- * them. It reads the log lines that the threads retain anyway, and stores nothing.
+ * them. It reads the log lines that the threads retain anyway, and stores nothing. Its times are
+ * elapsed times, so that setting the clock neither ends nor prolongs the report.
  */
 
 import type { RecentLine } from "../../api/admin/recent_log.ts";
+import type { Timers } from "../../base/async/timers.ts";
 import type { RequestRecord } from "../../base/log.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { HISTORY_INTERVAL_MS } from "./request_history.ts";
@@ -25,29 +27,46 @@ const CAUSES_OF_REFUSALS: readonly Problem["kind"][] = [
 interface Streak {
   readonly count: number;
   readonly internalErrors: number;
+  readonly first: RequestRecord;
   readonly firstMs: number;
   readonly last: RequestRecord;
+  readonly lastMs: number;
   quietMs: number;
 }
 
 export class FailedRequests {
+  readonly #timers: Timers;
+  /** The time of the last call of `add`. The lines of the next call have ended after it. */
+  #addedMs: number;
   #streak: Streak | undefined;
   /** The problems at the last call of `listProblems`, which may have ended since. */
   #known = { problems: [] as readonly Problem[], atMs: -Infinity };
 
+  constructor(timers: Timers) {
+    this.#timers = timers;
+    this.#addedMs = timers.elapsed();
+  }
+
   /** Returns whether the lines have a failure, whose cause must then be sought while it lasts. */
   add(lines: readonly RecentLine[]): boolean {
     const records = lines.filter((line) => "status" in line);
+    const fromMs = this.#addedMs;
+    const nowMs = this.#addedMs = this.#timers.elapsed();
+    const originMs = this.#timers.now() - nowMs;
     for (const record of records.sort((a, b) => endOf(a) - endOf(b))) {
-      const streak = this.#findStreak(endOf(record));
+      // The clock may have been set since the request.
+      const endMs = Math.min(Math.max(fromMs, endOf(record) - originMs), nowMs);
+      const streak = this.#findStreak(endMs);
       if (record.failure === undefined) {
         if (streak) streak.quietMs = Math.min(streak.quietMs, quietMsAfter(record, streak.last));
-      } else if (!this.#wasExplained(record)) {
+      } else if (!this.#wasExplained(record, endMs)) {
         this.#streak = {
           count: (streak?.count ?? 0) + 1,
           internalErrors: (streak?.internalErrors ?? 0) + Number(record.status === 500),
-          firstMs: streak?.firstMs ?? endOf(record),
+          first: streak?.first ?? record,
+          firstMs: streak?.firstMs ?? endMs,
           last: record,
+          lastMs: endMs,
           quietMs: QUIET_MS.nothing,
         };
       }
@@ -56,19 +75,20 @@ export class FailedRequests {
   }
 
   /** Discards the failures that `others` explain, so that they end together with their cause. */
-  listProblems(others: readonly Problem[], nowMs: number): Problem[] {
+  listProblems(others: readonly Problem[]): Problem[] {
+    const nowMs = this.#timers.elapsed();
     this.#known = { problems: others, atMs: nowMs };
     const streak = this.#findStreak(nowMs);
     this.#streak = others.some((it) => streak && explains(it, streak.last)) ? undefined : streak;
     if (this.#streak === undefined) return [];
-    const { count, internalErrors, firstMs, last } = this.#streak;
-    const isLasting = endOf(last) - firstMs >= REFUSAL_MS_MIN;
+    const { count, internalErrors, first, firstMs, last, lastMs } = this.#streak;
+    const isLasting = lastMs - firstMs >= REFUSAL_MS_MIN;
     if ((isLasting ? count : internalErrors) < FAILURES_MIN) return [];
     const request = `${last.operation ?? last.method}${last.bucket ? ` in ${last.bucket}` : ""}`;
     return [{
       kind: "requests-failing",
       subject: "",
-      message: `requests have kept failing since ${new Date(firstMs).toISOString()}, most ` +
+      message: `requests have kept failing since ${new Date(endOf(first)).toISOString()}, most ` +
         `recently ${request} with ${last.status} ${last.errorCode}: ${last.failure}`,
       actions: advise(
         `Find the request ${last.requestId} in the server's log, and remove the cause`,
@@ -76,15 +96,14 @@ export class FailedRequests {
     }];
   }
 
-  /** Uses the absolute difference, so that a clock that is set back cannot prolong the problem. */
   #findStreak(nowMs: number): Streak | undefined {
     const streak = this.#streak;
-    return streak && Math.abs(nowMs - endOf(streak.last)) < streak.quietMs ? streak : undefined;
+    return streak && nowMs - streak.lastMs < streak.quietMs ? streak : undefined;
   }
 
-  #wasExplained(record: RequestRecord): boolean {
+  #wasExplained(record: RequestRecord, endMs: number): boolean {
     const { problems, atMs } = this.#known;
-    const isRecent = Math.abs(endOf(record) - atMs) < 2 * HISTORY_INTERVAL_MS;
+    const isRecent = Math.abs(endMs - atMs) < 2 * HISTORY_INTERVAL_MS;
     return isRecent && problems.some((problem) => explains(problem, record));
   }
 }

@@ -10,6 +10,7 @@ import type { Files } from "../../base/disk/files.ts";
 import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { DAY_MS } from "../../base/quantities.ts";
+import type { Ages } from "../../jobs/clock/ages.ts";
 import type { FileTree } from "./file_tree.ts";
 
 /** The last file of a bucket that has lost an ACL. */
@@ -42,11 +43,15 @@ export function keepForeignAcls(tree: FileTree, bucket: string, from: string, to
   return copies.length > 0;
 }
 
-/** Returns a note for each bucket in which a replaced file has recently lost an ACL. */
-export function describeLostAcls(files: Files, dataDir: string): string[] {
+/**
+ * Returns a note for each bucket in which a replaced file has recently lost an ACL. Without `ages`,
+ * the clock is trusted.
+ */
+export function describeLostAcls(files: Files, dataDir: string, ages?: Ages): string[] {
+  const { nowMs = Date.now(), ageFrom = (ms: number) => ms } = ages ?? {};
   return files.readDirectorySync(recordsOf(dataDir)).flatMap(({ name }) => {
     const record = `${recordsOf(dataDir)}/${name}`;
-    const isRecent = Date.now() - (files.stat(record)?.mtimeMs ?? 0) < REPORTED_MS;
+    const isRecent = nowMs - ageFrom(files.stat(record)?.mtimeMs ?? 0) < REPORTED_MS;
     const lost = isRecent && name.endsWith(".json") ? readJsonFile<LostAcl>(record) : undefined;
     if (lost === undefined) return [];
     const effect = lost.kind === "Samba"

@@ -8,7 +8,7 @@ import { folderPrefixOf, join, nameOf, parentsOf } from "../../base/disk/paths.t
 import type { PathChange, WatchEvent } from "../../base/disk/watch_program.ts";
 import { type FolderWatch, WatchThread } from "../../base/disk/watch_thread.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { admits, type DailyWindow } from "../../jobs/daily_window.ts";
+import { admitsAgain, type DailyWindow } from "../../jobs/daily_window.ts";
 import type {
   FileChanges,
   FileSearch,
@@ -247,7 +247,7 @@ export class FolderWatches implements FileChanges, Disposable {
   }
 
   #isRoutineDue(searchedMs: number): boolean {
-    return this.#window === undefined || admits(this.#window, searchedMs + 1, Date.now());
+    return this.#window === undefined || admitsAgain(this.#window, searchedMs, Date.now());
   }
 
   #countRequest(bucket: string, watched: Watched): void {

@@ -5,7 +5,7 @@
  */
 
 import { allSettled } from "../../base/async/concurrency.ts";
-import { admits, type DailyWindow } from "../../jobs/daily_window.ts";
+import { admitsAgain, type DailyWindow } from "../../jobs/daily_window.ts";
 import type { Job, Pass } from "../../jobs/scheduler.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { DirectoryScan } from "./directory_scan.ts";
@@ -51,7 +51,7 @@ export class Indexer implements Job {
     const window = this.#window;
     const lastMs = this.#expiredMs;
     const nowMs = Date.now();
-    if (!window || (lastMs !== undefined && !admits(window, lastMs + 1, nowMs))) return;
+    if (!window || (lastMs !== undefined && !admitsAgain(window, lastMs, nowMs))) return;
     await allSettled(this.#catalog.read.listBucketNames().map((name) => this.#scan.expire(name)));
     this.#expiredMs = nowMs;
   }
