@@ -75,6 +75,7 @@ import type { SumsSweep } from "./maintenance/sums_sweep.ts";
 import { createStoreRepair } from "./maintenance/store_repair.ts";
 import { cachedSurvey, type Survey } from "./maintenance/store_survey.ts";
 import type { BucketPlaces } from "./files/bucket_places.ts";
+import { isOpenForWriting } from "./files/file_steps.ts";
 import { SKIPPED_ENTRIES_NAMED_MAX } from "./files/skipped_files.ts";
 import type { FolderTree } from "../store/folder_tree.ts";
 import { folderTreeOf } from "./objects/folder_tree.ts";
@@ -379,6 +380,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   recordUnhashed(target: api.KeyAddress): Promise<number | undefined> {
     return recordUnhashed(this.#context, this.#reconciler, target);
+  }
+
+  async isOpenForWriting({ bucket, key }: api.KeyAddress): Promise<boolean | undefined> {
+    return await this.#context.tree.run(bucket, isOpenForWriting, bucket, key);
   }
 
   expireScans(bucket: string): Promise<void> {

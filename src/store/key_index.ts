@@ -101,6 +101,8 @@ export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
    * next lookup. Returns the object's time, or undefined if the file does not wait for its hash.
    */
   recordUnhashed?(target: api.KeyAddress): Promise<number | undefined>;
+  /** Returns whether a process has the key's file open for writing, or undefined if unknown. */
+  isOpenForWriting?(target: api.KeyAddress): Promise<boolean | undefined>;
   /** Yields the recorded keys whose files are missing or were modified, and records nothing. */
   listStaleKeys?(bucket: string, prefix?: string): AsyncIterable<string>;
 }

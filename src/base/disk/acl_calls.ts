@@ -1,6 +1,6 @@
 /**
- * Reads and writes ACLs, and sets one flag of btrfs, for which Deno has no calls. Only this module
- * and the cipher's may call native code, which scripts/lint/native_code.ts enforces.
+ * Reads and writes ACLs, tries leases, and sets one flag of btrfs, for which Deno has no calls. Only
+ * this module and the cipher's may call native code, which scripts/lint/native_code.ts enforces.
  *
  * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as
  * "u::rwx,u:1000:r-x,g::---,m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit
@@ -63,9 +63,12 @@ export function createAclCalls() {
       const library = Deno.dlopen("libc.so.6", {
         lgetxattr: address,
         lsetxattr: address,
+        open: address,
+        fcntl: address,
+        close: address,
         __errno_location: address,
       });
-      const { lgetxattr, lsetxattr, __errno_location } = library.symbols;
+      const { lgetxattr, lsetxattr, open, fcntl, close, __errno_location } = library.symbols;
       // `deno test` would report an open library as a leak. Deno itself keeps this one loaded.
       library.close();
       const bind = <const T extends Deno.ForeignFunction>(pointer: Deno.PointerValue, type: T) =>
@@ -75,6 +78,9 @@ export function createAclCalls() {
       return {
         get: bind(lgetxattr, { parameters, result: "isize" }),
         set: bind(lsetxattr, { parameters: [...parameters, "i32"], result: "i32" }),
+        open: bind(open, { parameters: ["buffer", "i32"], result: "i32" }),
+        fcntl: bind(fcntl, { parameters: ["i32", "i32", "i32"], result: "i32" }),
+        close: bind(close, { parameters: ["i32"], result: "i32" }),
         errno: new Deno.UnsafePointerView(errno as Deno.PointerObject),
         buffer: new Uint8Array(ATTRIBUTE_BYTES_MAX),
       };
@@ -196,6 +202,29 @@ export function createAclCalls() {
         if (cause in FAILURES) throw failure(cause, "lsetxattr", to);
         return [{ kind, isCopied }];
       });
+    },
+    /**
+     * Takes a read lease and releases it (fcntl(2)). Returns false if the file is open for writing,
+     * and undefined after any other refusal, as for another user's file without CAP_LEASE.
+     */
+    tryLease(path: string): boolean | undefined {
+      const O_NONBLOCK = 0o4000;
+      const O_CLOEXEC = 0o2000000;
+      const F_SETSIG = 10;
+      const F_SETLEASE = 1024;
+      const F_RDLCK = 0;
+      const SIGURG = 23;
+      const EAGAIN = 11;
+      const libc = loaded ??= load();
+      if (typeof libc === "string") return undefined;
+      const descriptor = libc.open.call(toC(path), O_NONBLOCK | O_CLOEXEC);
+      if (descriptor < 0) return undefined;
+      // A writer that arrives meanwhile causes a signal. The default, SIGIO, would end the process.
+      const isGranted = libc.fcntl.call(descriptor, F_SETSIG, SIGURG) === 0 &&
+        libc.fcntl.call(descriptor, F_SETLEASE, F_RDLCK) === 0;
+      const cause = libc.errno.getInt32();
+      libc.close.call(descriptor);
+      return isGranted || (cause === EAGAIN ? false : undefined);
     },
     /** An access ACL also sets the mode's rights. An empty default ACL removes the present one. */
     write(path: string, kind: AclKind, acl: string): void {

@@ -2,11 +2,10 @@
 
 import { callsFor } from "./disk.ts";
 
-/** The types in statfs(2) of FUSE, fakeowner, 9p, NFS, CIFS, SMB2, FAT and exFAT. */
-// deno-fmt-ignore
-const FOREIGN_TYPES = [
-  0x65735546, 0x6a656a63, 0x1021997, 0x6969, 0xff534d42, 0xfe534d42, 0x4d44, 0x2011bab0,
-];
+/** The types in statfs(2) of FUSE, fakeowner, 9p, NFS, CIFS and SMB2. */
+const SHARED_TYPES = [0x65735546, 0x6a656a63, 0x1021997, 0x6969, 0xff534d42, 0xfe534d42];
+/** Those types, and the types of FAT and exFAT. */
+const FOREIGN_TYPES = [...SHARED_TYPES, 0x4d44, 0x2011bab0];
 
 const BTRFS_TYPE = 0x9123683e;
 
@@ -16,6 +15,11 @@ const BTRFS_TYPE = 0x9123683e;
  */
 export function isForeignFileSystem(path: string): boolean {
   return FOREIGN_TYPES.includes(typeOf(path));
+}
+
+/** Returns whether Linux reaches the path through FUSE or a network. Throws if statfs fails. */
+export function isSharedFileSystem(path: string): boolean {
+  return SHARED_TYPES.includes(typeOf(path));
 }
 
 /** Throws if statfs fails. */

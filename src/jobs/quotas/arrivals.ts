@@ -27,7 +27,7 @@ export class Arrivals {
   #quotaBytes: number | undefined;
   /** The bytes by which the bucket may exceed its size while its targets work. */
   #sparedBytes = 0;
-  /** The bytes of the restored files that were listed since the last `settle`. */
+  /** The bytes of the restored files that have arrived since the last `settle`. */
   #restoredBytes = 0;
   /** The start of the last complete listing, by the clock. */
   #listedMs = Infinity;
@@ -59,15 +59,20 @@ export class Arrivals {
     this.#restoredBytes = 0;
   }
 
+  /** Records an object that a restore has written although the bucket had no room for it. */
+  noteRestored(bytes: number): void {
+    this.#restoredBytes += bytes;
+  }
+
   noteDrop(): void {
     this.#overfullMs = Infinity;
   }
 
   /**
    * Spares the excess that a lowered quota or restored files have caused, and ends the sparing once
-   * the bucket fits or an outage has lasted. Call it before `findLack`.
+   * the bucket and its reserved bytes fit, or an outage has lasted. Call it before `findLack`.
    */
-  settle(quotaBytes: number, isDown: boolean): void {
+  settle(quotaBytes: number, isDown: boolean, reservedBytes: number): void {
     const { table, timers } = this.#options;
     const nowMs = timers.elapsed();
     for (const key of this.#oversized) {
@@ -77,8 +82,9 @@ export class Arrivals {
     const excess = table.totals.bytes - quotaBytes;
     this.#downMs = isDown ? Math.min(this.#downMs, nowMs) : Infinity;
     this.#overfullMs = excess > 0 ? Math.min(this.#overfullMs, nowMs) : Infinity;
-    if (excess <= 0 || nowMs >= this.#downMs + LASTING_MS) this.#sparedBytes = 0;
-    else if (quotaBytes !== this.#quotaBytes) this.#sparedBytes = excess;
+    const expected = excess + reservedBytes;
+    if (expected <= 0 || nowMs >= this.#downMs + LASTING_MS) this.#sparedBytes = 0;
+    else if (quotaBytes !== this.#quotaBytes) this.#sparedBytes = expected;
     else this.#sparedBytes += this.#restoredBytes;
     this.#restoredBytes = 0;
     this.#quotaBytes = quotaBytes;

@@ -19,7 +19,7 @@ import { CacheScan } from "./cache_scan.ts";
 import type { Evictable } from "./disk_room.ts";
 import type { DropCount } from "./drop_count.ts";
 import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
-import { OpenFiles } from "./open_files.ts";
+import { OpenFiles, type OpenFilesOptions } from "./open_files.ts";
 import { loadReadTimes } from "./read_times.ts";
 import { Recorder, type RecorderOptions } from "./recorder.ts";
 import type { Listing } from "./saved_listings.ts";
@@ -46,10 +46,14 @@ const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined w
 /** The skipped keys that a recorder examines again for every write, in case one has been sent. */
 const RECHECKED_KEYS_MAX = 128;
 
+/** The use of reserved space. A retry only finds out whether a refused write would fit now. */
+type Purpose = "write" | "restore" | "retry";
+
 export interface CacheOptions
   extends
     Omit<EvictionOptions, "table" | "openFiles" | "onQuota" | "isRecorder">,
     Pick<RecorderOptions, "onDropped">,
+    Pick<OpenFilesOptions, "isOpenForWriting">,
     AgeOptions {
   readonly tablePath: string;
   /** The file that counts the objects which were dropped unsent. */
@@ -107,7 +111,7 @@ export class Cache implements Evictable, Disposable {
     this.table = new UseTable({ path: options.tablePath, onFault: options.onFault });
     const onQuota = (stored: Quota | undefined) => this.noteQuota(stored);
     const isRecorder = () => this.isRecorder;
-    const openFiles = this.#openFiles = new OpenFiles(options.clock);
+    const openFiles = this.#openFiles = new OpenFiles({ ...options, table: this.table });
     const parts = { ...options, table: this.table, openFiles };
     this.#eviction = new Eviction({ ...parts, onQuota, isRecorder });
     this.#arrivals = new Arrivals(parts);
@@ -203,11 +207,10 @@ export class Cache implements Evictable, Disposable {
     this.#uploads.note(uploadId, partBytes);
   }
 
-  async reserve(bytes: number, mayDrop = true): Promise<Reservation> {
+  async reserve(bytes: number, purpose: Purpose = "write"): Promise<Reservation> {
     if (!this.table.totals.isCounted || this.isRecorder) await this.#awaitFirstScan();
-    this.#openFiles.noteUpload();
     // In a cache that is above its quota, a write waits only until it has made room for itself.
-    await this.#take(bytes, Math.max(this.quota.bytes, this.#bindingBytes), mayDrop);
+    await this.#take(bytes, Math.max(this.quota.bytes, this.#bindingBytes), purpose);
     if (this.#needsTrim() && !this.#skipsSearch()) {
       this.#options.runInBackground(() => this.#trim());
     }
@@ -238,7 +241,6 @@ export class Cache implements Evictable, Disposable {
 
   async dropForWrite(bytes: number, uploadId?: string): Promise<number> {
     await this.#awaitFirstScan();
-    this.#openFiles.noteUpload();
     // An upload may never end, so it displaces objects only until both take the same space. The
     // parts of other uploads do not count, because abandoned ones would stop the recorder.
     const ownBytes = uploadId === undefined ? 0 : this.#uploads.sizeOf(uploadId);
@@ -268,7 +270,7 @@ export class Cache implements Evictable, Disposable {
     if (this.#refused === undefined) return;
     const bytes = Math.min(this.#refused.bytes, this.quota.bytes);
     try {
-      await this.#take(bytes, this.quota.bytes, false);
+      await this.#take(bytes, this.quota.bytes, "retry");
       this.#reservedBytes -= bytes;
       this.#refused = undefined;
     } catch (error) {
@@ -292,6 +294,7 @@ export class Cache implements Evictable, Disposable {
   async #maintainRecorder(): Promise<void> {
     const { bucket, timers, search, copies } = this.#options;
     await this.#recorder.maintain();
+    await this.#openFiles.refresh();
     const { endedMs, tookMs } = this.#lastScan;
     const restMs = Math.min(
       SCAN_SHARE * tookMs,
@@ -304,11 +307,11 @@ export class Cache implements Evictable, Disposable {
     if (this.#needsTrim()) await this.#trim(isAboveSize() ? 0 : IDLE_RETRY_MS);
     await using check = isAboveSize() ? await copies?.open(bucket) : undefined;
     const arrivals = this.#arrivals;
-    arrivals.settle(this.quota.bytes, check?.isDown === true);
+    arrivals.settle(this.quota.bytes, check?.isDown === true, this.#reservedBytes);
     const findLack = () =>
       this.isRecorder && this.#isEnforced() ? arrivals.findLack(this.quota.bytes) : 0;
     const isExempt = (use: DatedUse) => isOversized(use, this.quota.bytes);
-    while (findLack() > 0 && await this.#recorder.makeRoom(findLack, isExempt));
+    while (findLack() > 0 && await this.#recorder.makeRoomForFiles(findLack, isExempt));
   }
 
   /** Deletes the unused objects. Stops if a node does not answer, because it may have read them. */
@@ -345,23 +348,21 @@ export class Cache implements Evictable, Disposable {
     const savedReads = await loadReadTimes(savedReadsPath);
     await this.#countUploads();
     const { signal } = this.#closing;
-    const isFirst = this.#lastScan.endedMs === -Infinity || !this.table.totals.isCounted;
     const onListed = (use: DatedUse, addedBytes: number): void => {
-      if (!this.isRecorder) return;
-      this.#arrivals.noteListed(use, addedBytes, this.quota.bytes);
-      if (isFirst) this.#openFiles.noteExisting(use);
+      if (this.isRecorder) this.#arrivals.noteListed(use, addedBytes, this.quota.bytes);
     };
-    const onCorrected = (key: string, found: DatedUse | undefined): void => {
-      if (found === undefined) this.#openFiles.forget(key);
-      else if (this.isRecorder && !isFirst) this.#openFiles.noteChanged(found);
-    };
+    // An older file is examined when its turn comes.
+    const onObject = (object: ObjectInfo) =>
+      this.isRecorder && this.#openFiles.isRecent(object)
+        ? this.#openFiles.examine(object)
+        : undefined;
     this.#scan = new CacheScan({
       ...this.#options,
       table: this.table,
       savedReads,
       signal,
       onListed,
-      onCorrected,
+      onObject,
     });
     await this.#scan.run();
     this.#arrivals.noteListing(startDateMs, this.quota.bytes);
@@ -374,17 +375,17 @@ export class Cache implements Evictable, Disposable {
   }
 
   /**
-   * Evicts until `bytes` fit below `limit`, and adds them to the reserved bytes. Only a real write
-   * may drop unsent objects.
+   * Evicts until `bytes` fit below `limit`, and adds them to the reserved bytes. A recorder may
+   * drop unsent objects for a write. For a restore it exceeds its size instead.
    */
-  async #take(bytes: number, limit: number, isWrite: boolean): Promise<void> {
+  async #take(bytes: number, limit: number, purpose: Purpose): Promise<void> {
     // If the quota is raised during the wait, eviction stops before it reaches `limit`.
     const findLack = () =>
       this.#isEnforced()
         ? this.#bindingBytes + this.#reservedBytes + bytes - Math.max(limit, this.quota.bytes)
         : 0;
     const isFull = () => findLack() > 0;
-    const mayDrop = () => isWrite && this.isRecorder;
+    const mayDrop = () => purpose === "write" && this.isRecorder;
     if (bytes > 0 && isFull()) {
       const { timers } = this.#options;
       const arrivedMs = timers.elapsed();
@@ -399,7 +400,10 @@ export class Cache implements Evictable, Disposable {
           if (mayDrop() && await this.#recorder.makeRoom(() => mayDrop() ? findLack() : 0)) {
             continue;
           }
-          if (exhaustedAt === this.#revision) await this.#waitOrRefuse(bytes, arrivedMs);
+          if (exhaustedAt !== this.#revision || await this.#waitForRoom(arrivedMs)) continue;
+          if (purpose !== "restore" || !this.isRecorder) this.#refuse(bytes);
+          this.#arrivals.noteRestored(bytes);
+          break;
         } while (isFull());
       } finally {
         this.#waitingBytes -= bytes;
@@ -409,8 +413,8 @@ export class Cache implements Evictable, Disposable {
     this.#reservedBytes += bytes;
   }
 
-  /** Waits if objects may become evictable soon, or throws XMinioAdminBucketQuotaExceeded. */
-  async #waitOrRefuse(bytes: number, arrivedMs: number): Promise<void> {
+  /** Waits if objects may become evictable soon. Returns whether it did. */
+  async #waitForRoom(arrivedMs: number): Promise<boolean> {
     const { timers } = this.#options;
     const { skipped } = this.#eviction;
     const isStale = skipped !== undefined && skipped.startMs < arrivedMs;
@@ -425,10 +429,15 @@ export class Cache implements Evictable, Disposable {
       await sleep(timers, isCopying ? ROOM_POLL_MS : Math.max(0, dueInMs));
       if (this.#eviction.skipped === skipped) this.#eviction.skipped = undefined;
     } else if (mayWait && isBusy) await sleep(timers, ROOM_POLL_MS);
-    else {
-      this.#refused = skipped?.held ? { bytes, reason: explainHold(skipped) } : undefined;
-      throw skipped?.error ?? quotaExceeded(this.quota, this.refusal);
-    }
+    else return false;
+    return true;
+  }
+
+  /** Throws XMinioAdminBucketQuotaExceeded, or the error that has stopped the eviction. */
+  #refuse(bytes: number): never {
+    const { skipped } = this.#eviction;
+    this.#refused = skipped?.held ? { bytes, reason: explainHold(skipped) } : undefined;
+    throw skipped?.error ?? quotaExceeded(this.quota, this.refusal);
   }
 
   /** Runs a batch towards the low mark, or joins the one in progress. */

@@ -6,7 +6,7 @@
 import { nextTurn } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
-import type { ObjectStore } from "../../store/object_store.ts";
+import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import { sizeOf } from "./bucket_size.ts";
 import type { ReadTimes } from "./read_times.ts";
 import type { DatedUse, Use } from "./use_file.ts";
@@ -26,8 +26,8 @@ export interface CacheScanOptions {
   readonly signal: AbortSignal;
   /** Receives each listed key, with the bytes by which it is about to grow in the table. */
   readonly onListed: (use: DatedUse, addedBytes: number) => void;
-  /** Receives each key whose change the table has missed, with undefined if it has no file. */
-  readonly onCorrected: (key: string, found: DatedUse | undefined) => void;
+  /** Receives each current version, before its key is passed to `onListed`. */
+  readonly onObject: (object: ObjectInfo) => Promise<unknown> | undefined;
 }
 
 export class CacheScan {
@@ -37,8 +37,6 @@ export class CacheScan {
   readonly #positionMin: number;
   #lastPosition = -Infinity;
   readonly #tied: Use[] = [];
-  /** The keys of this batch whose current version is a delete marker. */
-  readonly #deleted = new Set<string>();
 
   constructor(options: CacheScanOptions) {
     this.#options = options;
@@ -51,7 +49,7 @@ export class CacheScan {
 
   /** Lists the whole bucket. Writes nothing if the table is correct. */
   async run(): Promise<void> {
-    const { store, bucket, table, savedReads } = this.#options;
+    const { store, bucket, table, savedReads, onObject } = this.#options;
     const listed = new Map<string, DatedUse>();
     let after = "";
     for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
@@ -59,11 +57,10 @@ export class CacheScan {
       const { key, modifiedMs } = infoOf(versions[0]);
       const usedMs = Math.max(modifiedMs, savedReads?.(key) ?? 0);
       listed.set(key, { key, bytes: sizeOf(versions), usedMs });
-      if (versions[0].kind === "marker") this.#deleted.add(key);
+      if (versions[0].kind === "object") await onObject(versions[0].object);
       if (listed.size < SCAN_BATCH) continue;
       await this.#merge(listed, after, key);
       listed.clear();
-      this.#deleted.clear();
       after = key;
       this.#changed = [new Set(), this.#changed[0]];
     }
@@ -98,8 +95,7 @@ export class CacheScan {
 
   #correct(key: string, found: DatedUse | undefined): void {
     if (this.#changed.some((keys) => keys.has(key))) return;
-    const { table, onListed, onCorrected } = this.#options;
-    onCorrected(key, this.#deleted.has(key) ? undefined : found);
+    const { table, onListed } = this.#options;
     if (found) onListed(found, Math.max(0, found.bytes - (table.find(key)?.bytes ?? 0)));
     table.set(key, found, this.#positionMin);
     const placed = table.find(key);

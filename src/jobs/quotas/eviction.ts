@@ -171,11 +171,14 @@ export class Eviction {
   async #examine(uses: readonly Use[], goal: Goal): Promise<void> {
     const startMs = this.#options.timers.elapsed();
     const kept = new Map<Use, Kept>();
-    await this.#evict(await this.confirm(uses, kept), goal, kept);
+    const candidates = await this.confirm(uses, kept);
+    const recent = new Set(candidates.filter((each) => this.isRecentFile(each)));
+    await this.#evict(candidates.filter((each) => !recent.has(each)), goal, kept);
     // A deletion also fails if another node has evicted the key first. Such a key is not kept.
     const refused = kept.values().filter((one) => !("hold" in one || "error" in one));
     const unsure = refused.map(({ use }) => use).toArray();
     if (unsure.length > 0) await this.confirm(unsure, kept);
+    for (const { use } of recent) kept.set(use, { use });
     const unchanged = uses.filter((use) => kept.has(use) && this.isUnchanged(use));
     this.#skip(unchanged.flatMap((use) => kept.get(use) ?? []), startMs);
     // A few unreadable objects must not stop the eviction, but an outage must.
@@ -183,7 +186,19 @@ export class Eviction {
     if (failed.length >= LOOKUP_GROUP) throw failed[0]?.error;
   }
 
-  /** Finds the versions of the keys, and corrects the entries that prove to be out of date. */
+  /**
+   * Returns whether a program may still reopen a recorder's file by name, as `>>` does. Such a file
+   * does not go ahead of older ones, although it was sent, but `Recorder` removes it in its turn.
+   */
+  isRecentFile({ versions: [newest] }: Candidate): boolean {
+    const { openFiles, isRecorder } = this.#options;
+    return isRecorder() && newest.kind === "object" && openFiles.isRecent(newest.object);
+  }
+
+  /**
+   * Finds the versions of the keys, and corrects the entries that prove to be out of date. The
+   * result lacks those entries, and the open files of a recorder.
+   */
   async confirm(uses: readonly Use[], kept = new Map<Use, Kept>()): Promise<Candidate[]> {
     const { store, bucket, table, openFiles, findPeerUses, onQuota, isRecorder } = this.#options;
     const [found, peerUses] = await Promise.all([
@@ -196,19 +211,17 @@ export class Eviction {
     const confirm = async (use: Use, peerUsedMs: number): Promise<Candidate[]> => {
       const { key } = use;
       const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);
+      const isOpen = isRecorder() && newest?.kind === "object" &&
+        await openFiles.examine(newest.object);
       if (!this.isUnchanged(use)) return [];
       if (newest === undefined) {
-        openFiles.forget(key);
         table.set(key, undefined);
         return [];
       }
       const versions = [newest, ...noncurrent] as const;
-      const { modifiedMs } = infoOf(newest);
-      const usedMs = Math.max(use.usedMs, peerUsedMs, modifiedMs);
+      const usedMs = Math.max(use.usedMs, peerUsedMs, infoOf(newest).modifiedMs);
       const bytes = sizeOf(versions);
-      if (usedMs === use.usedMs && bytes === use.bytes) return [{ use, versions }];
-      if (newest.kind === "marker") openFiles.forget(key);
-      else if (isRecorder()) openFiles.noteChanged({ key, bytes, usedMs: modifiedMs });
+      if (usedMs === use.usedMs && bytes === use.bytes) return isOpen ? [] : [{ use, versions }];
       table.set(key, { key, bytes, usedMs });
       return [];
     };

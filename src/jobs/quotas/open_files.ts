@@ -1,65 +1,63 @@
 /**
- * Tracks the files in a recorder that another program has changed recently. That program may still
- * have them open, and would lose its later writes without an error if they were removed. Such a
- * file is therefore neither evicted nor dropped, and no unsent file is dropped for it.
+ * Tracks the files in a recorder that another program has open for writing. That program would lose
+ * its later writes without an error if the file were removed. Such a file is therefore neither
+ * evicted nor dropped, and no unsent file is dropped for it.
  */
 
 import type { Clock } from "../../base/async/clock.ts";
-import type { DatedUse } from "./use_file.ts";
+import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
+import type { UseTable } from "./use_table.ts";
 
-/** The time after its last change during which a file may be open. It covers a line per minute. */
-export const REST_MS = 120_000;
+/** The time after its last change during which a file is recent. It covers a line per minute. */
+export const RECENT_MS = 120_000;
+
+type DatedFile = Pick<ObjectInfo, "bucket" | "key" | "modifiedMs" | "arrivedMs">;
+
+export interface OpenFilesOptions {
+  readonly table: UseTable;
+  readonly clock: Clock;
+  /** See `KeyIndex.isOpenForWriting`. */
+  readonly isOpenForWriting?: ((file: KeyAddress) => Promise<boolean | undefined>) | undefined;
+}
 
 export class OpenFiles {
-  readonly #clock: Clock;
-  /** The files by key, each with its own modification time. */
-  readonly #files = new Map<string, DatedUse>();
-  /** The keys of those files that may have been uploaded before the start. */
-  readonly #doubtful = new Set<string>();
+  readonly #options: OpenFilesOptions;
+  /** The files that were open when they were last examined, by key. */
+  readonly #files = new Map<string, DatedFile>();
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(options: OpenFilesOptions) {
+    this.#options = options;
   }
 
   has(key: string): boolean {
-    const file = this.#files.get(key);
-    return file !== undefined && this.#isRecent(file);
+    return this.#files.has(key);
   }
 
-  /** Returns the size of the open files, and forgets those that have rested. */
   countBytes(): number {
-    let bytes = 0;
-    for (const file of this.#files.values()) {
-      if (this.#isRecent(file)) bytes += file.bytes;
-      else this.forget(file.key);
-    }
-    return bytes;
+    const { table } = this.#options;
+    return this.#files.keys().reduce((sum, key) => sum + (table.find(key)?.bytes ?? 0), 0);
   }
 
-  /** Records a change that the store has not reported, and that no S3 request has thus made. */
-  noteChanged(file: DatedUse): void {
-    this.forget(file.key);
-    if (this.#isRecent(file)) this.#files.set(file.key, file);
+  /** Returns whether another program has changed the file recently. */
+  isRecent({ modifiedMs, arrivedMs }: DatedFile): boolean {
+    return arrivedMs !== undefined && Math.abs(this.#options.clock.now() - modifiedMs) < RECENT_MS;
   }
 
-  /** Records a file of the first listing, whose writer is unknown. */
-  noteExisting(file: DatedUse): void {
-    if (this.#files.has(file.key) || !this.#isRecent(file)) return;
-    this.#files.set(file.key, file);
-    this.#doubtful.add(file.key);
+  /** Returns whether the file is open. If the system does not tell, a recent file counts as open. */
+  async examine(file: DatedFile): Promise<boolean> {
+    const isOpen = file.arrivedMs !== undefined &&
+      (await this.#options.isOpenForWriting?.(file) ?? this.isRecent(file));
+    if (isOpen) this.#files.set(file.key, file);
+    else this.forget(file.key);
+    return isOpen;
   }
 
-  /** Records an S3 write. The files of unknown writers then count as uploads too. */
-  noteUpload(): void {
-    for (const key of this.#doubtful) this.forget(key);
+  /** Forgets the files that have been closed, which changes nothing that a listing would find. */
+  async refresh(): Promise<void> {
+    for (const file of this.#files.values()) await this.examine(file);
   }
 
   forget(key: string): void {
     this.#files.delete(key);
-    this.#doubtful.delete(key);
-  }
-
-  #isRecent({ usedMs }: DatedUse): boolean {
-    return Math.abs(this.#clock.now() - usedMs) < REST_MS;
   }
 }

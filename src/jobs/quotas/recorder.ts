@@ -17,6 +17,8 @@ const PAGE_KEYS = 32; // the keys that are examined together
 const CORRECTIONS_MAX = 100;
 /** The longest that a write waits for a working target, which a short burst of writes outruns. */
 const COPY_WAIT_MS = 2_000;
+/** That wait for another program's files, which a search must find before they are copied. */
+const FILE_COPY_WAIT_MS = 5_000;
 const COPY_POLL_MS = 100;
 const DROP_CAUSE = { by: "lifecycle", isUnsent: true } as const;
 
@@ -53,11 +55,20 @@ export class Recorder {
 
   /**
    * Removes the oldest objects until `findBytes` returns at most 0. Returns false, and drops
-   * nothing, if too few objects may be removed for that. The keys that `isExempt` selects stay.
+   * nothing, if too few objects may be removed for that.
    */
-  async makeRoom(findBytes: () => number, isExempt: Exemption = () => false): Promise<boolean> {
+  makeRoom(findBytes: () => number): Promise<boolean> {
+    return this.#makeRoom(findBytes, () => false, COPY_WAIT_MS);
+  }
+
+  /** Works like `makeRoom` for the files of other programs. The keys that are exempt stay. */
+  makeRoomForFiles(findBytes: () => number, isExempt: Exemption): Promise<boolean> {
+    return this.#makeRoom(findBytes, isExempt, FILE_COPY_WAIT_MS);
+  }
+
+  async #makeRoom(findBytes: () => number, isExempt: Exemption, waitMs: number): Promise<boolean> {
     const { eviction, timers } = this.#options;
-    const endMs = timers.elapsed() + COPY_WAIT_MS;
+    const endMs = timers.elapsed() + waitMs;
     for (;; await sleep(timers, COPY_POLL_MS)) {
       using _turn = await eviction.takeTurn();
       await using checks = new AsyncDisposableStack();
@@ -108,9 +119,11 @@ export class Recorder {
         const hold = await eviction.findHold(candidate, check);
         return { ...candidate, hold, check };
       }));
-      const removable = examined.filter((each) => !isInFlight(each));
-      plan.push(...removable);
-      plannedBytes += sumBytes(removable);
+      for (const each of examined.filter((each) => !isInFlight(each))) {
+        if (plannedBytes >= findBytes() && eviction.isRecentFile(each)) continue;
+        plan.push(each);
+        plannedBytes += each.use.bytes;
+      }
     }
     return plan;
   }

@@ -103,6 +103,7 @@ export async function openJobs(
       copies,
       openAges,
       fileChanges,
+      isOpenForWriting: store.index.isOpenForWriting?.bind(store.index),
       folder,
       room: deployment.room,
       fetchPeerReads: reads?.ask.bind(reads),

@@ -11,6 +11,7 @@ import {
   ifOwner,
   unlessUnreadable,
 } from "../../base/disk/files.ts";
+import { hasWriter } from "../../base/disk/file_writers.ts";
 import { isWithin, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { readSmallFile } from "./file_object.ts";
@@ -44,6 +45,12 @@ export function mayWriteInPlace(tree: FileTree, bucket: string, key: string): bo
   if (path === undefined) return false;
   using file = unlessThrown(Deno.errors.PermissionDenied, () => tree.files.open(path, true));
   return file !== undefined && tree.files.findDetails(path)?.sharedId === undefined;
+}
+
+/** Implements `KeyIndex.isOpenForWriting`. */
+export function isOpenForWriting(tree: FileTree, bucket: string, key: string): boolean | undefined {
+  const path = tree.findFile(bucket, key)?.path;
+  return path === undefined ? false : hasWriter(path);
 }
 
 export function renameFile({ files }: FileTree, from: string, to: string): void {

@@ -68,6 +68,7 @@ async function openRecorder({ size = "1M", isWhole = false, dataDir = undefined 
     },
     keys: async () => (await box.client.list("rec")).join(""),
     copies: async () => (await Array.fromAsync(remote.list(""), ({ key }) => key)).join(""),
+    copyOf: async (key: string) => (await Array.fromAsync(remote.list(key)))[0],
     dropped: () => readMetric(box.program, 'zs3_dropped_unsent_total{bucket="rec"}'),
     port: () => `--port=${new URL(box.program.url).port}`,
     /** Cuts the line, and writes a file, whose failed copy tells the server of the outage. */
@@ -135,23 +136,55 @@ Deno.test("a recorder drops its oldest unsent files, after the sent ones, and co
   assertMatch(resized.output, /updated the cache rec: 2.1 MB\n.*drop-unsent/);
 });
 
-Deno.test("files that a program writes into the directory count as writes", async () => {
+Deno.test("files that a program writes into the directory count as writes once they are closed", async () => {
   await using box = await openRecorder();
   box.line.conditions.isDown = true;
   box.line.disconnect();
-  // The names count down, and the dates are those of files that were finished three minutes ago.
+  using log = Deno.createSync(`${box.dataDir}/rec/log`);
+  log.writeSync(new Uint8Array(1));
+  log.utimeSync(new Date(Date.now() - 3_600_000), new Date(Date.now() - 3_600_000));
+  await box.untilOutage();
+  // The names count down, and the dates are distinct.
   for (const [at, key] of [..."yxwvutsr"].entries()) {
     const path = `${box.dataDir}/${key}.part`;
     Deno.writeFileSync(path, new Uint8Array(190 * KiB));
-    const date = new Date(Date.now() - 180_000 + at * 1000);
+    const date = new Date(Date.now() - 80 + at * 10);
     Deno.utimeSync(path, date, date);
     Deno.renameSync(path, `${box.dataDir}/rec/${key}`);
-    if (at === 0) await box.untilOutage();
   }
   await until(async () => await box.dropped() === 3, "the drops");
-  assertEquals(await box.keys(), "rstuv");
+  assertEquals(await box.keys(), "logrstuv");
   const { stdout } = await runProgram(["status", "--json", box.port()]);
   assertMatch(stdout, /rec has dropped 3 unsent files/);
+  log.writeSync(new Uint8Array(1));
+  await box.mendLine();
+  assertEquals((await box.copyOf("log")).size, 2);
+});
+
+Deno.test("a recorder spaces out the copies of a log, and ends the pause for its room", async () => {
+  await using box = await openRecorder({ size: "10M" });
+  let size = 0;
+  const append = async (bytes: number) => {
+    const input = {
+      Bucket: "rec",
+      Key: "log",
+      WriteOffsetBytes: size,
+      Body: new Uint8Array(bytes),
+    };
+    await box.client.send(new s3.PutObjectCommand(input));
+    size += bytes;
+  };
+  for (const bytes of [4 * MiB, 100]) await append(bytes).then(() => untilCopied(box.program.url));
+  const copiedSize = size;
+  await append(100);
+  // The queue has passed the append once a later file has been copied.
+  await box.record("a", KiB);
+  await until(async () => await box.copies() === "alog", "the later file");
+  assertEquals((await box.copyOf("log")).size, copiedSize);
+
+  await box.record("b", 8 * MiB);
+  assertEquals([await box.client.get("rec", "log"), await box.dropped()], ["NoSuchKey", 0]);
+  assertEquals((await box.copyOf("log")).size, size);
 });
 
 Deno.test("a dropped file keeps its earlier copy, even if deletions are replicated", async () => {

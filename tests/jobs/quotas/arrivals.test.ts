@@ -1,18 +1,21 @@
 /** Tests what a recorder drops for the files that another program writes into its directory. */
 
-import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
 import { appendFileSync } from "node:fs";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { LASTING_MS } from "../../../src/jobs/quotas/arrivals.ts";
-import { REST_MS } from "../../../src/jobs/quotas/open_files.ts";
+import { RECENT_MS } from "../../../src/jobs/quotas/open_files.ts";
 import { Quotas } from "../../../src/jobs/quotas/quotas.ts";
 import { NO_META } from "../../../src/copies/import/remote_source.ts";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
 
-/** Opens a recorder that holds three files of the default size. Time passes only in `pass`. */
-async function openRecorder(existing = "", ageMs = 2 * REST_MS) {
+/**
+ * Opens a recorder that holds three files of the default size. Time passes only in `pass`. Unless
+ * it `seesWriters`, it cannot ask the system which files are open.
+ */
+async function openRecorder(existing = "", { ageMs = 2 * RECENT_MS, seesWriters = false } = {}) {
   const stack = new AsyncDisposableStack();
   const local = stack.use(await openLocalBucket());
   const { store, bucket, dataDir } = local;
@@ -47,13 +50,15 @@ async function openRecorder(existing = "", ageMs = 2 * REST_MS) {
   await limit(350);
   const folder = `${dataDir}/.index/reads`;
   const options = { store, folder, timers, log: silentLog, clock: { now }, copies };
-  const quotas = store.quotas = stack.use(new Quotas(options));
+  const isOpenForWriting = seesWriters ? (file) => store.index.isOpenForWriting(file) : undefined;
+  const quotas = store.quotas = stack.use(new Quotas({ ...options, isOpenForWriting }));
   quotas.describeCache(bucket);
   const recorder = {
     ...local,
     target,
     limit,
     write,
+    open: (key: string) => Deno.openSync(`${dataDir}/${bucket}/${key}`, { append: true }),
     async upload(keys: string) {
       for (const key of keys) {
         const body = ReadableStream.from([new Uint8Array(100)]);
@@ -62,7 +67,7 @@ async function openRecorder(existing = "", ageMs = 2 * REST_MS) {
     },
     kinds: () => quotas.listProblems().map(({ kind }) => kind),
     /** Runs the job after this time, and returns the files that are left. */
-    async pass(ms = REST_MS) {
+    async pass(ms = RECENT_MS) {
       passedMs += ms;
       await store.index.expireScans(bucket);
       quotas.describeCache(bucket);
@@ -114,7 +119,7 @@ Deno.test("an old file that is written again stays, and a huge one costs no othe
   assertEquals([await recorder.pass(LASTING_MS), recorder.kinds()], ["abch", [
     "recorder-overfull",
   ]]);
-  recorder.write("de", { ageMs: REST_MS });
+  recorder.write("de", { ageMs: RECENT_MS });
   recorder.write("a", { bytes: 1 });
   assertEquals([await recorder.pass(1000), recorder.kinds()], ["acdeh", ["unsent-dropped"]]);
 });
@@ -136,21 +141,61 @@ Deno.test("a first scan, restored files and a smaller size drop nothing while th
   assertEquals([await recorder.pass(LASTING_MS), recorder.kinds()], ["gh", ["unsent-dropped"]]);
 });
 
-Deno.test("a restore into a full recorder drops no recording", async () => {
+Deno.test("a restore into a full recorder succeeds, and drops nothing while the target works", async () => {
   await using recorder = await openRecorder("abc");
   const { store, bucket } = recorder;
   const { size, etag, modifiedMs, meta } = await store.head({ bucket, key: "a" });
-  const info = { bucket, key: "old", size, etag, modifiedMs, meta };
-  const restore = () =>
-    store.rewrite(info, undefined, ReadableStream.from([new Uint8Array(100)]), {});
-  await assertRejects(restore, Error, "until they are replicated");
+  const restore = (key: string) => {
+    const body = ReadableStream.from([new Uint8Array(100)]);
+    return store.rewrite({ bucket, key, size, etag, modifiedMs, meta }, undefined, body, {});
+  };
+  for (const key of "xy") await restore(key);
+  assertEquals([await recorder.pass(), recorder.kinds()], ["abcxy", []]);
   recorder.target.sent = "b";
-  await restore();
-  assertEquals(await recorder.pass(), "acold");
+  await restore("z");
+  assertEquals(await recorder.pass(), "acxyz");
+  recorder.target.isDown = true;
+  await recorder.pass();
+  assertEquals(await recorder.pass(LASTING_MS), "xyz");
+});
+
+const LINUX = { ignore: Deno.build.os !== "linux" };
+
+for (const sent of ["", "labcdefgh"]) {
+  Deno.test(`an idle ${sent ? "sent" : "unsent"} log stays until it is closed`, LINUX, async () => {
+    await using recorder = await openRecorder("l", { seesWriters: true });
+    recorder.target.sent = sent;
+    {
+      using _log = recorder.open("l");
+      recorder.write("abcd");
+      assertEquals(await recorder.pass(DAY_MS), sent ? "cdl" : "bcdl");
+      await recorder.upload("efg");
+      assertStringIncludes(await recorder.pass(DAY_MS), "fgl");
+    }
+    recorder.write("h");
+    assertEquals(await recorder.pass(DAY_MS), "fgh");
+  });
+}
+
+Deno.test("closed files count immediately, and an open one costs no recording", LINUX, async () => {
+  await using recorder = await openRecorder("", { seesWriters: true });
+  recorder.write("abcdefg");
+  assertEquals(await recorder.pass(1000), "efg");
+  recorder.write("l");
+  using _log = recorder.open("l");
+  recorder.write("l", { bytes: 200 });
+  assertEquals(await recorder.pass(1000), "efgl");
+});
+
+Deno.test("a sent log that is reopened for each line waits for its turn", LINUX, async () => {
+  await using recorder = await openRecorder("ab", { seesWriters: true });
+  recorder.target.sent = "l";
+  recorder.write("lc");
+  assertEquals(await recorder.pass(61_000), "bcl");
 });
 
 Deno.test("a sent log with a line per minute is evicted only once it has rested", async () => {
-  await using recorder = await openRecorder("l", 0);
+  await using recorder = await openRecorder("l", { ageMs: 0 });
   recorder.target.sent = "labcdefgh";
   for (const keys of ["abcd", "efgh"]) {
     recorder.write(keys);
@@ -174,8 +219,8 @@ for (const sent of ["", "labcde"]) {
   });
 }
 
-Deno.test("after a start, recent files make room for uploads", async () => {
-  await using recorder = await openRecorder("abc", 0);
+Deno.test("after a start, recent files make room for uploads", LINUX, async () => {
+  await using recorder = await openRecorder("abc", { ageMs: 0, seesWriters: true });
   await recorder.upload("d");
   assertEquals(await recorder.pass(1000), "bcd");
 });

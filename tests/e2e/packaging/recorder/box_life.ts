@@ -54,12 +54,25 @@ export class BoxLife {
 
   async run(): Promise<void> {
     await this.#reset();
+    await using log = this.#camera === "writes files" ? await this.#openLog() : undefined;
     await this.#recordSome();
     for (const event of this.#planEvents()) {
       await event();
       await this.#recordSome();
     }
     await this.#finish();
+    if (log) assert((await this.#box.api.list("rec")).has("app.log"), "an open log was removed");
+  }
+
+  /** Starts a program of another user that keeps an old log open, and never writes to it again. */
+  async #openLog(): Promise<AsyncDisposable> {
+    const { shell } = this.#box.machine;
+    const pid = await shell(
+      `exec 3>"$1"; echo started >&3; chmod 644 "$1"; touch -d '2 years ago' "$1"
+      setsid sleep 3600 </dev/null >/dev/null 2>&1 & echo $!`,
+      `${DISK}/zs3/rec/app.log`,
+    );
+    return { [Symbol.asyncDispose]: () => shell('kill "$1"', pid) };
   }
 
   /** Merges the troubles at random. Each has a beginning and an end, in that order. */
@@ -198,10 +211,7 @@ export class BoxLife {
     }
   }
 
-  /**
-   * Moves clips that were finished three minutes ago into the bucket's directory, and waits until
-   * the bucket fits.
-   */
+  /** Moves finished clips into the bucket's directory, and waits until the bucket fits. */
   async #writeFiles(count: number): Promise<void> {
     const { machine, api } = this.#box;
     for (let left = count; left > 0; left--) {
@@ -213,7 +223,7 @@ export class BoxLife {
           touch -d "$2" ${DISK}/clip && mv ${DISK}/clip "${DISK}/zs3/rec/$3" && echo written
         else rm -f ${DISK}/clip; echo refused; fi`,
         `${machine.dir}/clip`,
-        new Date(Date.now() + api.clockOffsetMs - 180_000).toISOString(),
+        new Date(Date.now() + api.clockOffsetMs).toISOString(),
         key,
       );
       this.story.push(`${key} of ${body.length / KiB} KiB: ${result}`);
