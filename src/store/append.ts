@@ -68,12 +68,12 @@ async function openBase<Blob>(
   appender: Appender<Blob>,
   request: api.AppendRequest,
 ): Promise<Base<Blob> | undefined> {
-  const { bucket, key, sizeHint } = request;
+  const { bucket, key } = request;
   const object = await index.find({ bucket, key });
   checkAppend(await requireBucket(index, bucket), object, request);
   if (object?.kind !== "object") return undefined;
   blobs.requireSound?.(object.info, object.blob);
-  const growth = await appender.open(object, sizeHint);
+  const growth = await appender.open(object, request);
   return { info: object.info, growth, [Symbol.dispose]: () => growth[Symbol.dispose]() };
 }
 
@@ -90,7 +90,7 @@ async function commit<Blob>(
     if (await core.blobs.looksEncrypted?.(tail.blob)) throw cannotAppendTrailer();
     return await change(createByAppend(tail, request));
   }
-  const grown = await base.growth.extend(tail.blob);
+  const grown = await base.growth.extend(tail.blob, tail.info.meta.checksum);
   const rule = extendObject(base.info, tail.info, grown, request);
   if (!grown.isCopy) return await change(rule);
   const info = await core.orDiscard(grown.blob, () => change(rule));

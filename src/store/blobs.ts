@@ -10,9 +10,11 @@ import { S3Error } from "../base/errors.ts";
 import type { BodyMd5 } from "../base/hashes/body_md5.ts";
 import type { StoredObject } from "./model.ts";
 import type {
+  AppendRequest,
   Body,
   BodyDigest,
   Checksum,
+  ChecksumValue,
   KeyAddress,
   ObjectInfo,
   OpenObject,
@@ -65,15 +67,21 @@ export interface Grown<Blob> {
 export interface Growth<Blob> extends Disposable {
   /** Hashes the next chunk of the new bytes. */
   take(chunk: Uint8Array): Promise<void>;
-  /** Returns the longer object, once `take` has seen all bytes of `tail`. Throws BlobGone. */
-  extend(tail: Blob): Promise<Grown<Blob>>;
+  /**
+   * Returns the longer object, once `take` has seen all bytes of `tail`. `checksum` is the one that
+   * the request has announced. Throws BlobGone.
+   */
+  extend(tail: Blob, checksum: ChecksumValue | undefined): Promise<Grown<Blob>>;
 }
+
+/** The facts about an append's bytes that are known before they arrive. */
+export type AnnouncedTail = Pick<AppendRequest, "sizeHint" | "checksumAlgorithm">;
 
 export interface Appender<Blob> {
   /** Throws NotImplemented if no object of the bucket can be appended to. */
   requireBucket(bucket: string): void;
   /** Reads the object once if its hashes cannot be resumed. Throws BlobGone or ObjectDamaged. */
-  open(base: StoredObject<Blob>, sizeHint: number | undefined): Promise<Growth<Blob>>;
+  open(base: StoredObject<Blob>, request: AnnouncedTail): Promise<Growth<Blob>>;
 }
 
 export interface Blobs<Blob> {

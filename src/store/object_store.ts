@@ -344,6 +344,8 @@ export interface PutRequest extends KeyAddress {
 export interface AppendRequest extends PutRequest {
   /** The size that the object must have. With 0, a missing object is created. */
   readonly offset: number;
+  /** The algorithm of the body's checksum in the result of `finalize`, if it is known. */
+  readonly checksumAlgorithm?: ChecksumAlgorithm | undefined;
 }
 
 export interface CopyRequest {

@@ -1,6 +1,6 @@
 /** Appends, each compared with a PUT of the same bytes. A log has one writer, and so has each row. */
 
-import { KiB, MiB } from "../../../src/base/limits.ts";
+import { GiB, KiB } from "../../../src/base/limits.ts";
 import type { Header } from "../../../tests/support/clients/raw_request.ts";
 import type { Operation } from "../operation.ts";
 import { requireHeader } from "../session.ts";
@@ -9,7 +9,7 @@ import { puts, storeObject } from "./transfers.ts";
 
 const SMALL = { name: "small", bytes: KiB, count: 1000 };
 const LARGE = { name: "large", bytes: 1000 * KiB, count: 100 };
-const LARGE_OBJECT_BYTES = 256 * MiB;
+const LARGE_OBJECT_BYTES = GiB;
 
 type Size = typeof SMALL;
 

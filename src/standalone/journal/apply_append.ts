@@ -15,6 +15,8 @@ import {
   WRITE_BUFFER_BYTES,
 } from "../../base/disk/files.ts";
 import { look } from "../../base/disk/lookups.ts";
+import { MiB } from "../../base/limits.ts";
+import { isMemoryTight } from "../../base/memory.ts";
 import { missingBucket } from "../../store/find_object.ts";
 import type { SentResult } from "./apply_entry.ts";
 import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
@@ -25,9 +27,13 @@ interface Transfer {
   readonly tail: ReadFile;
   readonly file: OpenFile;
   readonly offset: number;
+  readonly size: number;
   readonly buffer: Uint8Array;
   readonly isSync: boolean;
 }
+
+/** The size up to which one read and one write copy an append. Each call wakes two threads. */
+const BUFFER_BYTES_MAX = 2 * MiB;
 
 const UNCHANGED: SentResult = {
   change: { touched: [], made: [], trash: [] },
@@ -65,9 +71,11 @@ export async function applyAppend(
   const tail = opened.adopt(await openTail(files, { offset, tail: bytes }), (it) => it?.close());
   if (!isCurrent()) return UNCHANGED;
   if (file === undefined || tail === undefined) throw new Error(`${path} moved during an append`);
-  const buffer = Buffer.allocUnsafe(Math.min(size, WRITE_BUFFER_BYTES));
-  const isSync = temp === undefined && tree.disks.of(bucket).isDirect;
-  const transfer = { tail, file, offset, buffer, isSync };
+  const bufferBytes = Math.min(size, isMemoryTight() ? WRITE_BUFFER_BYTES : BUFFER_BYTES_MAX);
+  const buffer = Buffer.allocUnsafe(bufferBytes);
+  const { isDirect } = tree.disks.of(bucket);
+  const isSync = temp === undefined && isDirect;
+  const transfer = { tail, file, offset, size, buffer, isSync };
   if (!await isEarlierAttempt(transfer, Math.min(size, stat.size - offset))) return undefined;
   const mayBeEdited = stat.size > offset + size || !hasOwnMtime(entry, stat);
   if (isSnapshot) {
@@ -76,9 +84,11 @@ export async function applyAppend(
     throw new Error("a snapshot is read-only");
   }
   if (!await copyTail(transfer, isCurrent)) return UNCHANGED;
+  // Frees a large buffer now, so that the next append reuses its pages. A small one may be pooled.
+  if (temp !== undefined && buffer.buffer.byteLength === bufferBytes) buffer.buffer.transfer(0);
   // The recorded mtime would make an edit pass for damage. Without it, the file's hash decides.
-  const hasMtime = !mayBeEdited && isSync && ifOwner(() => file.setMtime(entry.mtime));
-  if (!mayBeEdited && !isSync) await file.backdate(entry.mtime);
+  const hasMtime = !mayBeEdited && isDirect && ifOwner(() => file.setMtime(entry.mtime));
+  if (!mayBeEdited && !isDirect) await file.backdate(entry.mtime);
   const change = { ...UNCHANGED.change, file: path, hasMtime };
   return { ...UNCHANGED, change, isOverruled: mayBeEdited };
 }
@@ -107,16 +117,18 @@ async function isEarlierAttempt(transfer: Transfer, count: number): Promise<bool
 
 /** Writes all bytes, because a failed fsync may have dropped some. Returns whether it finished. */
 async function copyTail(transfer: Transfer, isCurrent: () => boolean): Promise<boolean> {
-  const { tail, file, offset, buffer, isSync } = transfer;
+  const { tail, file, offset, size, buffer, isSync } = transfer;
   tail.seekSync(0);
   file.seekSync(offset);
-  for (;;) {
+  for (let left = size; left > 0;) {
     const bytes = buffer.subarray(0, await tail.read(buffer));
     if (!isCurrent()) return false;
     if (bytes.length === 0) return true;
     if (isSync) file.writeSync(bytes);
     else await file.write(bytes);
+    left -= bytes.length;
   }
+  return isCurrent();
 }
 
 /** Recognizes the recorded mtime, and that of an earlier append (see `backdatedMtime`). */

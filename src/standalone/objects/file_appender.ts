@@ -10,7 +10,6 @@ import { isWithin, parentsOf } from "../../base/disk/paths.ts";
 import { resumeMd5 } from "../../base/hashes/body_md5.ts";
 import {
   combineFullObject,
-  type Digest,
   isChecksumTypeAllowed,
   openDigest,
 } from "../../base/hashes/checksum.ts";
@@ -20,7 +19,14 @@ import {
   MD5_BLOCK_BYTES,
   type ResumedMd5,
 } from "../../base/hashes/md5_state.ts";
-import { type Appender, BlobGone, type Blobs, type Grown, type Growth } from "../../store/blobs.ts";
+import {
+  type AnnouncedTail,
+  type Appender,
+  BlobGone,
+  type Blobs,
+  type Grown,
+  type Growth,
+} from "../../store/blobs.ts";
 import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
@@ -67,24 +73,25 @@ export class FileAppender implements Appender<FileBlob> {
     throw cannotAppend("in a served folder, because its owner may write to the file meanwhile");
   }
 
-  async open(base: Base, sizeHint: number | undefined): Promise<Growth<FileBlob>> {
+  async open(base: Base, announced: AnnouncedTail): Promise<Growth<FileBlob>> {
+    const { sizeHint, checksumAlgorithm } = announced;
     this.#context.journal.appends.syncAhead(base.info);
     const oldEnd = await this.#parts.reader.readEnd(base.info, base.blob, TRAILER_BYTES);
     const hashes = await this.#resume(base, oldEnd, sizeHint) ?? await this.#read(base, sizeHint);
     const { md5, crc, sums } = hashes;
     // The request's own checksum may have another algorithm than the object's.
-    const tailCrc = openDigest(crc.algorithm);
+    const tailCrc = checksumAlgorithm === crc.algorithm ? undefined : openDigest(crc.algorithm);
     let size = 0;
     let end = oldEnd;
     return {
       take(chunk) {
         size += chunk.length;
         end = concat([end, chunk.subarray(-TRAILER_BYTES)]).subarray(-TRAILER_BYTES);
-        tailCrc.update(chunk);
+        tailCrc?.update(chunk);
         sums?.update(chunk);
         return md5.take(chunk);
       },
-      extend: async (tail) => {
+      extend: async (tail, sent) => {
         // Such a file would be decrypted after a loss of the catalog. See `StoreCore.commit`.
         if (endsWithTrailer(end)) throw cannotAppendTrailer();
         const growth = {
@@ -92,7 +99,9 @@ export class FileAppender implements Appender<FileBlob> {
           sums: sums?.end(),
           saveSums: () => sums?.save(),
         };
-        const checksum = combine(crc, base.info.size, tailCrc, size);
+        const tailValue = tailCrc?.base64() ?? sent?.value;
+        if (tailValue === undefined) throw new TypeError("the announced checksum is missing");
+        const checksum = combine(crc, base.info.size, tailValue, size);
         return {
           md5: await md5.digest(),
           checksum,
@@ -213,8 +222,8 @@ function findCrc({ meta: { checksum } }: ObjectInfo): ChecksumValue | undefined 
   return isCrc ? checksum : undefined;
 }
 
-function combine(old: ChecksumValue, oldSize: number, tail: Digest, size: number): Checksum {
+function combine(old: ChecksumValue, oldSize: number, tail: string, size: number): Checksum {
   const { algorithm } = old;
-  const pieces = [{ value: old.value, size: oldSize }, { value: tail.base64(), size }];
+  const pieces = [{ value: old.value, size: oldSize }, { value: tail, size }];
   return { algorithm, value: combineFullObject(algorithm, pieces), type: "FULL_OBJECT" };
 }

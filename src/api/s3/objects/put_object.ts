@@ -48,7 +48,10 @@ export const putObject: ObjectHandler = async (call) => {
       return { ...meta, checksum };
     },
   };
-  const info = await (offset === undefined ? store.put(put) : store.append({ ...put, offset }));
+  const checksumAlgorithm = payload.checksumAlgorithm ?? DEFAULT_ALGORITHM;
+  const info = offset === undefined
+    ? await store.put(put)
+    : await store.append({ ...put, offset, checksumAlgorithm });
   return new Reply(null, {
     headers: {
       ETag: quote(info.etag),
