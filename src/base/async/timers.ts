@@ -16,7 +16,7 @@ export interface Timers extends Clock {
 }
 
 /** The spacing of the shared ticks. A wake-up costs an idle server more than most of its tasks. */
-const TICK_MS = 250;
+export const TICK_MS = 250;
 
 export const systemTimers: Timers = {
   now: systemClock.now,
@@ -28,7 +28,8 @@ export const systemTimers: Timers = {
   },
 };
 
-function untilNearestTick(ms: number): number {
+/** Returns the delay that ends at the shared tick which is nearest to a delay of `ms`. */
+export function untilNearestTick(ms: number): number {
   const nowMs = performance.now();
   return Math.ceil(Math.round((nowMs + ms) / TICK_MS) * TICK_MS - nowMs);
 }

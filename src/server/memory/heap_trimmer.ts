@@ -8,12 +8,15 @@
 
 import { getHeapStatistics } from "node:v8";
 import type { LoopTracker } from "../../base/async/run_record.ts";
+import { TICK_MS, untilNearestTick } from "../../base/async/timers.ts";
 import { collectGarbage, collectYoungGarbage } from "../../base/collect_garbage.ts";
-import { MiB } from "../../base/limits.ts";
+import { KiB, MiB } from "../../base/limits.ts";
 import { countedLiveBytes, isMemoryTight } from "../../base/memory.ts";
 
 const TRIM_INTERVAL_MS = 100;
 const SWEEP_INTERVAL_MS = 10; // the interval while buffers are being allocated, if memory is tight
+/** A heap that has changed less since the last check is next checked at the shared tick. */
+const QUIET_BYTES_MAX = 512 * KiB;
 export const SWEEP_GROWTH_BYTES_MIN = 2 * MiB;
 export const TRIM_GROWTH_BYTES_MIN = 10 * MiB; // a heap that has grown less is not worth a pause
 export const TIGHT_TRIM_GROWTH_BYTES_MIN = 5 * MiB; // saves up to 8 MB for a tenth more CPU time
@@ -45,7 +48,8 @@ export function startHeapTrimmer(targetBytes: () => number, loops: LoopTracker):
         isBusy = isMemoryTight() && trimmer.sweepBuffers();
         trimmer.check();
       });
-      timer = schedule(isBusy ? SWEEP_INTERVAL_MS : TRIM_INTERVAL_MS);
+      const restMs = trimmer.isQuiet ? untilNearestTick(TICK_MS) : TRIM_INTERVAL_MS;
+      timer = schedule(isBusy ? SWEEP_INTERVAL_MS : restMs);
     }, delayMs);
     Deno.unrefTimer(next);
     return next;
@@ -60,6 +64,9 @@ export class HeapTrimmer {
   /** The smallest size since the last collection, which approximates the live data. */
   #liveBytes = Infinity;
   #restUntilMs = -Infinity;
+  /** The size at the last check, and its difference from the one before. */
+  #lastBytes = 0;
+  #changeBytes = Infinity;
   /** The smallest size of the buffers since the last sweep. */
   #sweptBytes = Infinity;
   #sweptAtMs = -Infinity;
@@ -67,6 +74,11 @@ export class HeapTrimmer {
   constructor(targetBytes: () => number, heap: Heap) {
     this.#targetBytes = targetBytes;
     this.#heap = heap;
+  }
+
+  /** Whether the next check may wait. With tight memory, a burst must be noticed sooner. */
+  get isQuiet(): boolean {
+    return this.#changeBytes < QUIET_BYTES_MAX && !isMemoryTight();
   }
 
   /**
@@ -89,6 +101,8 @@ export class HeapTrimmer {
   check(): void {
     const heap = this.#heap;
     const size = heap.size();
+    this.#changeBytes = Math.abs(size - this.#lastBytes);
+    this.#lastBytes = size;
     this.#liveBytes = Math.min(this.#liveBytes, size);
     const growthBytesMin = isMemoryTight()
       ? TIGHT_TRIM_GROWTH_BYTES_MIN
