@@ -426,7 +426,8 @@ class DiskFile implements OpenFile {
   }
 
   setMtime(mtimeMs: number): void {
-    this.#file.utimeSync(mtimeMs / 1000, mtimeMs / 1000);
+    // A fractional number of seconds can be rounded down to the previous millisecond.
+    this.#file.utimeSync(new Date(mtimeMs), new Date(mtimeMs));
   }
 
   async backdate(mtimeMs: number): Promise<void> {

@@ -11,8 +11,10 @@ export class ScratchSet implements Disposable {
 
   constructor() {
     this.#database.exec("CREATE TEMP TABLE items (item PRIMARY KEY) WITHOUT ROWID");
-    this.#add = this.#database.prepare("INSERT OR IGNORE INTO items VALUES (?) RETURNING 1");
-    this.#delete = this.#database.prepare("DELETE FROM items WHERE item = ? RETURNING 1");
+    // The transaction is never committed, because a commit costs more than adding an item.
+    this.#database.exec("BEGIN");
+    this.#add = this.#database.prepare("INSERT OR IGNORE INTO items VALUES (?)");
+    this.#delete = this.#database.prepare("DELETE FROM items WHERE item = ?");
   }
 
   [Symbol.dispose](): void {
@@ -21,7 +23,7 @@ export class ScratchSet implements Disposable {
 
   /** Returns whether the item is new. */
   add(item: string): boolean {
-    return this.#add.all(JSON.stringify(item)).length > 0;
+    return this.#add.run(JSON.stringify(item)).changes > 0;
   }
 
   has(item: string): boolean {
@@ -31,7 +33,7 @@ export class ScratchSet implements Disposable {
 
   /** Returns whether the item was in the set. */
   delete(item: string): boolean {
-    return this.#delete.all(JSON.stringify(item)).length > 0;
+    return this.#delete.run(JSON.stringify(item)).changes > 0;
   }
 
   async *values(): AsyncGenerator<string> {

@@ -21,16 +21,17 @@ export function createSystemCalls(fs: Fs, acls: AclCalls) {
     entry.isFile ? "file" : entry.isDirectory ? "directory" : entry.isSymlink ? "symlink" : "other";
   const toEntry = (entry: Deno.DirEntry) => ({ name: entry.name, kind: kindOf(entry) });
   const sync = (file: Deno.FsFile): Promise<void> => file.sync().finally(() => file.close());
-  // Deno captures two stack traces for a missing path, which costs more than the system call.
-  const lstat = (path: string): Deno.FileInfo => {
+  // Deno captures two stack traces for an expected error, which costs more than the system call.
+  const withoutTrace = <T>(call: (path: string) => T) => (path: string): T => {
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     try {
-      return Deno.lstatSync(path);
+      return call(path);
     } finally {
       Error.stackTraceLimit = stackTraceLimit;
     }
   };
+  const lstat = withoutTrace((path) => Deno.lstatSync(path));
   // Deno resolves a missing path once for each missing level, which takes seconds for 500 levels.
   // `lstat` throws the same error immediately. The pattern is that of `isDeep` in paths.ts.
   const openSync = (path: string, how: Deno.OpenOptions): Deno.FsFile => {
@@ -68,7 +69,7 @@ export function createSystemCalls(fs: Fs, acls: AclCalls) {
     symlinkSync: (target: string, path: string) => Deno.symlinkSync(target, path),
     renameSync: (from: string, to: string) => Deno.renameSync(from, to),
     removeSync: (path: string) => Deno.removeSync(path),
-    rmdirSync: (path: string) => fs.rmdirSync(path),
+    rmdirSync: withoutTrace((path) => fs.rmdirSync(path)),
     mkdirSync: (path: string, how: Deno.MkdirOptions) => Deno.mkdirSync(path, how),
     chmodSync: (path: string, mode: number) => Deno.chmodSync(path, mode),
     setAclSync: acls.write,
