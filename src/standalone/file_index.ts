@@ -44,6 +44,7 @@ import type {
   StoredVersion,
   UploadState,
 } from "../store/model.ts";
+import { prefixEnd } from "../store/names.ts";
 import { versionIdOf } from "../store/version_id.ts";
 import { withMeta } from "../store/rules/changes.ts";
 import { newUploadId } from "../store/rules/multipart.ts";
@@ -524,10 +525,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
   async *listStaleKeys(bucket: string, prefix = ""): AsyncGenerator<string> {
     const { read } = this.#context.catalog;
     const exact = read.findObject(bucket, prefix) === undefined ? [] : [[prefix]];
-    const later = read.scanKeys(bucket, prefix, RESCAN_BATCH);
+    const later = read.scanKeys(bucket, prefix, RESCAN_BATCH, prefixEnd(prefix));
     for (const keys of [exact, later].values().flatMap((batches) => batches)) {
       for (const key of keys) {
-        if (!key.startsWith(prefix)) return;
         try {
           const isStale = (await look(() => this.#reconciler.locate(bucket, key))).kind === "stale";
           if (isStale && !await this.#reconciler.hasEqualBytes(bucket, key)) yield key;

@@ -44,13 +44,15 @@ export interface FolderTree {
   link(from: KeyAddress, md5: string): Promise<unknown>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
   findPath(target: KeyAddress): Promise<string | undefined>;
+  /** Returns whether zs3 has made the last change to the key's file, and has synced that change. */
+  isSettled(target: KeyAddress): boolean;
   /** Returns the earlier date that a version's file has kept, or else the time of its write. */
   findMtime(info: ObjectInfo): number;
   /** Returns the keys of the other symbolic links through which a link leads to its target. */
   listInnerLinks(link: KeyAddress): Promise<readonly string[]>;
   /** Returns the hash of the file that was last removed by hand, if that was after `afterMs`. */
   findRemovedEtag(target: KeyAddress, afterMs: number): string | undefined;
-  /** Returns whether the key seems to have a current object. A failed lookup also gives false. */
+  /** Returns whether the key is recorded or seems to have a file. A failed lookup shows no file. */
   mayExist(target: KeyAddress): Promise<boolean>;
   /** Returns the ctime of the entry that has the key's name, without following a link. */
   findChangedMs(target: KeyAddress): Promise<number | undefined>;

@@ -215,9 +215,14 @@ export class CatalogSession {
    * Yields the keys after `after` ("" for all) in batches. Each batch is a separate query, so keys
    * may be added or removed in between.
    */
-  *scanKeys(bucket: string, after: string, batch: number): Generator<readonly string[]> {
+  *scanKeys(
+    bucket: string,
+    after: string,
+    batch: number,
+    before?: string,
+  ): Generator<readonly string[]> {
     for (let from = after;;) {
-      const range = { from, isFromIncluded: false };
+      const range = { from, isFromIncluded: false, before };
       const keys = this.scanListed(bucket, range, batch).map(([key]) => key);
       const last = keys.at(-1);
       if (last === undefined) return;

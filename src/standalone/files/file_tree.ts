@@ -291,12 +291,12 @@ export class FileTree {
       : this.findFile(bucket, key);
   }
 
-  /** Works like `findFile`, but is faster for a key without a row, which rarely has a file. */
+  /** Works like `findFile`, but is faster for a key that may well have no file. */
   findUnrecorded(bucket: string, key: string): FoundFile | undefined {
     if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "findFile", key);
     const found = this.findFile(bucket, key, true);
-    if (found === undefined) this.findEntry(bucket, keyToPath(key)); // Throws if the disk fails.
-    return found;
+    // This lookup throws if the disk fails. A directory there sends the file to another path.
+    return found ?? (this.findEntry(bucket, keyToPath(key)) && this.findFile(bucket, key));
   }
 
   /**

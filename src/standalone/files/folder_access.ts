@@ -61,7 +61,9 @@ export function isInSharedFolder(tree: FileTree, { bucket, key }: KeyAddress): b
 }
 
 function isShared({ files, places }: FileTree, bucket: string, folder: string): boolean {
-  const access = places.folders.has(bucket) ? files.findAccess(folder) : undefined;
+  // The mode rules out most folders without a read of their ACLs.
+  const mayBeShared = places.folders.has(bucket) && (files.stat(folder)?.mode ?? 0) & SETGID;
+  const access = mayBeShared ? files.findAccess(folder) : undefined;
   return access !== undefined && isSharedByGroup(access);
 }
 

@@ -3,6 +3,7 @@
  * server, an extra disk is separate: only its worker touches it.
  */
 
+import { LRUCache } from "lru-cache";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { Disk } from "../../base/disk/disk.ts";
 import { findDevice } from "../../base/disk/disk_usage.ts";
@@ -25,12 +26,26 @@ import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
  */
 const CONCURRENT_LOOKUPS = 32;
 
+/** The time for which the kernel is assumed to retain a prefetched file, or its absence. */
+const PREFETCHED_MS = 1_000;
+const PREFETCHED_FILES_MAX = 512;
+
+interface Prefetch {
+  readonly bytes: number;
+  readonly done: Promise<void>;
+  untilMs: number;
+}
+
 export class StoreDisks implements Disposable {
   readonly #places: BucketPlaces;
   readonly #temps: TempFiles;
   readonly #home: Disk;
   readonly #own = new Map<string, Disk>();
   readonly #later = new Map<string, ReturnType<typeof setTimeout>>();
+  readonly #prefetches = new LRUCache<string, Prefetch>({
+    maxSize: PREFETCHED_FILES_MAX,
+    sizeCalculation: () => 1,
+  });
   /** The device of the data directory, if the other devices are separated from it. */
   #device: number | undefined;
   /** Undefined unless this is a server's main thread. */
@@ -151,9 +166,18 @@ export class StoreDisks implements Disposable {
       (this.#temps.mounts.has(bucket) ? this.#ownDisk(bucket) : this.#home);
   }
 
+  /** Prefetches a file only once, although a copy or a restore looks its key up several times. */
   prefetchFile(bucket: string, key: string, bytes: number): Promise<void> {
+    const disk = this.of(bucket);
     const root = this.#places.pathOf(bucket);
-    return this.of(bucket).prefetch(root, join(root, keyToPath(key)), bytes);
+    const path = join(root, keyToPath(key));
+    const last = this.#prefetches.get(path);
+    if (last && last.bytes >= bytes && performance.now() < last.untilMs) return last.done;
+    const done = disk.prefetch(root, path, bytes)
+      .then(() => void (prefetch.untilMs = performance.now() + PREFETCHED_MS));
+    const prefetch: Prefetch = { bytes, done, untilMs: Infinity };
+    this.#prefetches.set(path, prefetch);
+    return done;
   }
 
   async prefetchFolder(bucket: string, prefix: string): Promise<void> {

@@ -97,9 +97,7 @@ function applyUnlessOverruled(
     return dropped(entry);
   }
   if (entry.action === "append") return overruleAppend(entry, parts);
-  // A failed lookup must not hide a file where conflicts are likely.
-  const isHint = entry.baseline === undefined && !entry.isReplayed;
-  const found = changesKeyFile(entry) ? tree.findFile(bucket, key, isHint) : undefined;
+  const found = changesKeyFile(entry) ? findPresentFile(entry, tree) : undefined;
   if (Date.now() > (entry.lateMs ?? Infinity)) entry.acknowledgedMs ??= entry.lateMs;
   const conflict = found && findConflict(entry, found, parts);
   if (conflict === undefined) return apply(entry, found, parts, neighborOf);
@@ -109,6 +107,13 @@ function applyUnlessOverruled(
     ? apply(entry, found, parts, neighborOf)
     : dropped(entry);
   return { ...change, touched: [...change.touched, ...saved] };
+}
+
+/** A failed lookup must not hide a file where conflicts are likely. */
+function findPresentFile(entry: JournalEntry, tree: FileTree): FoundFile | undefined {
+  const { bucket, key, baseline, isReplayed } = entry;
+  if (baseline !== undefined) return tree.findUnrecorded(bucket, key);
+  return tree.findFile(bucket, key, !isReplayed);
 }
 
 /** Saves the bytes of an append that `applyAppend` has declined. The file stays as it is. */

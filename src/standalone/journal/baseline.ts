@@ -47,7 +47,7 @@ type Order = "earlier" | "later" | "unknown";
 /** Describes the key's file. Throws only DiskStalled, which `FileTree.expectKeys` rules out. */
 export function findBaseline(tree: FileTree, { bucket, key }: KeyAddress): string {
   try {
-    return baselineOf(tree.findFile(bucket, key)?.stat);
+    return baselineOf(tree.findUnrecorded(bucket, key)?.stat);
   } catch (error) {
     if (error instanceof DiskStalled) throw error; // The present file would pass for a later edit.
     return baselineOf(undefined); // Materializing the entry reports the error.
@@ -92,7 +92,11 @@ export function findConflict(
   parts: JournaledFiles,
 ): Conflict | undefined {
   const { baseline, acknowledgedMs } = entry;
-  if (acknowledgedMs === undefined || isLink(parts.tree, entry, found)) return undefined;
+  if (acknowledgedMs === undefined) {
+    const isEdited = entry.yieldsToOwner && baseline && !hasStampOf(baseline, found.stat);
+    return isEdited && !isLink(parts.tree, entry, found) ? { found, winner: "file" } : undefined;
+  }
+  if (isLink(parts.tree, entry, found)) return undefined;
   const order = baseline
     ? (baseline === baselineOf(found.stat) ? "earlier" : "later")
     : isPredecessor(entry, parts, found.stat)
@@ -105,6 +109,12 @@ export function findConflict(
   if (content === "own") return undefined;
   const isLater = baseline !== undefined || (order === "later" && content === "other");
   return { found, winner: isLater ? "file" : "entry" };
+}
+
+/** Ignores the change time, which the same batch alters if it replaces another link to the file. */
+function hasStampOf(baseline: string, stat: FileStat): boolean {
+  const [size, mtimeMs] = JSON.parse(baseline);
+  return size === stat.size && mtimeMs === stat.mtimeMs;
 }
 
 function isPredecessor(entry: JournalEntry, { catalog }: JournaledFiles, stat: FileStat): boolean {

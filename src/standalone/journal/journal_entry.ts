@@ -45,6 +45,11 @@ export interface JournalEntry {
   acknowledgedMs: number | undefined;
   /** The time after which a step that was sent to a separate disk must look for a conflict. */
   readonly lateMs?: number | undefined;
+  /**
+   * Whether an edit prevails even if the entry is not late, as it must over a restore. A client's
+   * request instead counts as the later of the two changes.
+   */
+  yieldsToOwner?: boolean;
   /** Whether the entry was dropped in favor of a file that appeared to be newer. */
   isOverruled?: boolean;
   /** The reason why an unacknowledged entry was withdrawn: a permission, or a lost temp file. */

@@ -1,7 +1,9 @@
 /** Syncs the files of materialized journal entries, and then deletes the entries. */
 
+import { Batches } from "../../base/async/batches.ts";
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import type { Disk } from "../../base/disk/disk.ts";
+import { look } from "../../base/disk/lookups.ts";
 import { isDeep } from "../../base/disk/paths.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -20,7 +22,10 @@ import { sleep, systemTimers } from "../../base/async/timers.ts";
 
 export const SETTLE_BATCH_MAX = 512; // materialized files flushed per batch
 export const SETTLE_INTERVAL_MS = 1_000;
+const LOST_DISK = Symbol();
 const EMPTY_BATCH_MS = 100; // the pause of a caller that waits for a stalled disk
+/** The batches of one disk that requests wait for. The second one syncs while the first commits. */
+const AWAITED_BATCHES = 2;
 
 export interface SettlerOptions extends Pick<JournaledFiles, "tree" | "files" | "onFault"> {
   readonly catalog: Catalog;
@@ -49,11 +54,10 @@ export class Settler {
   readonly #unsettled = new Set<string>();
   #addedAtMs = 0;
   #settling: Promise<void> | undefined;
-  /**
-   * The single entries and the parts of batches that are in flight. A part outlives its batch if
-   * its disk stalls.
-   */
+  /** The parts of batches that are in flight. A part outlives its batch if its disk stalls. */
   readonly #parts = new Map<Promise<void>, Disk>();
+  /** The entries of served folders whose requests wait for them, by disk. */
+  readonly #awaited = new WeakMap<Disk, Batches<JournalEntry, void>>();
   #failure: string | undefined;
 
   constructor(options: SettlerOptions) {
@@ -109,11 +113,23 @@ export class Settler {
     }
   }
 
-  /** Settles one entry without waiting for older ones. Never rejects. */
-  async settleEntry(entry: JournalEntry): Promise<void> {
-    const own = this.#options.tree.disks.of(entry.bucket);
-    const materialized = this.#materialized.get(idOf(entry));
-    if (materialized !== undefined) return await this.#startPart(own, [materialized]);
+  /** Settles an entry together with the others that requests wait for. Never rejects. */
+  settleEntry(entry: JournalEntry): Promise<void> {
+    const create = (disk: Disk) =>
+      new Batches<JournalEntry, void>({
+        run: (entries) => this.#settleAwaited(disk, entries).then(() => entries.map(() => {})),
+        concurrency: AWAITED_BATCHES,
+        itemsMax: SETTLE_BATCH_MAX,
+      });
+    const disk = this.#options.tree.disks.of(entry.bucket);
+    return this.#awaited.getOrInsertComputed(disk, create).add(entry);
+  }
+
+  async #settleAwaited(own: Disk, entries: readonly JournalEntry[]): Promise<void> {
+    const batch = entries.flatMap((entry) => this.#materialized.get(idOf(entry)) ?? []);
+    const started = batch.length > 0 ? this.#startPart(own, batch) : undefined;
+    if (batch.length === entries.length) return await started;
+    // A batch of the oldest entries has taken the others.
     await Promise.all(Array.from(this.#parts, ([part, disk]) => disk === own ? part : undefined));
   }
 
@@ -190,6 +206,7 @@ export class Settler {
     try {
       await newDirectories.record();
       if (isStrict) failed = await this.#sync(batch);
+      for (const lost of await this.#findOnLostDisks(batch)) failed.set(lost, LOST_DISK);
       const durable = batch.filter((materialized) => !failed.has(materialized));
       await catalog.transact((change) => {
         for (const { entry } of durable) change.deleteJournal(entry.seq);
@@ -208,12 +225,27 @@ export class Settler {
     }
     for (const [materialized, error] of failed) {
       this.#requeue(materialized);
-      // A stalled disk reports its own state.
-      if (tree.disks.of(materialized.entry.bucket).channel.isStalled) continue;
+      // A missing or stalled disk reports its own state.
+      if (error === LOST_DISK || tree.disks.of(materialized.entry.bucket).channel.isStalled) {
+        continue;
+      }
       if (this.#failure === undefined) onFault("syncing files to disk", error);
       this.#failure = systemReason(error);
     }
     if (this.#unsettled.size === 0) this.#failure = undefined;
+  }
+
+  /**
+   * Returns the entries whose served folder is no longer there. Their syncs prove nothing, because
+   * they have met another disk or no path at all.
+   */
+  async #findOnLostDisks(batch: readonly Materialized[]): Promise<Materialized[]> {
+    const served = batch.filter(({ entry }) => entry.baseline !== undefined);
+    const lost: Materialized[] = [];
+    for (const [bucket, own] of Map.groupBy(served, ({ entry }) => entry.bucket)) {
+      if (!await look(() => this.#options.tree.findBucket(bucket))) lost.push(...own);
+    }
+    return lost;
   }
 
   #requeue({ entry, touched }: Materialized): void {

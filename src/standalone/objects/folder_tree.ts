@@ -88,6 +88,12 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       await look(() =>
         journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path
       ),
+    isSettled({ bucket, key }) {
+      const { read } = context.catalog;
+      const { etag, ctime } = read.findObject(bucket, key) ?? {};
+      // Only the row of a file that another program has touched lacks an ETag or has a ctime.
+      return etag !== null && typeof ctime !== "number" && !read.findJournal(bucket, key);
+    },
     findMtime({ bucket, key, versionId, modifiedMs }) {
       const current = context.catalog.read.findObject(bucket, key);
       // The entries of ListObjects are current, and have no version id.
@@ -104,6 +110,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       return row && row.since >= afterMs ? row.etag ?? undefined : undefined;
     },
     mayExist: async ({ bucket, key }) =>
+      context.catalog.read.findObject(bucket, key) !== undefined ||
       Boolean(
         await look(() => journal.findPending(bucket, key) ?? tree.findFile(bucket, key, true)),
       ),

@@ -10,7 +10,7 @@ import {
   type RecordedAccess,
   restoreAccess,
 } from "../../base/disk/file_access.ts";
-import { type FileAccess, isUnreadable } from "../../base/disk/files.ts";
+import { type FileAccess, ifOwner, isUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import type { FileAttributes } from "../../jobs/import_contract.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
@@ -28,7 +28,7 @@ interface WantedAccess extends RecordedAccess {
   readonly replaced: FileAccess | undefined;
 }
 
-export const RESTORE_STEPS = [prepareTemp, setWantedAccess];
+export const RESTORE_STEPS = [prepareTemp, writeTemp, setWantedAccess];
 
 export async function withAttributes(
   context: FileStoreContext,
@@ -46,8 +46,9 @@ export async function withAttributes(
     (mode !== (replaced?.mode ?? applyUmask(0o666)) ||
       (gid !== undefined && gid !== replaced?.gid) || uid !== undefined || acl !== undefined ||
       (replaced === undefined && await look(() => isInSharedFolder(tree, target))));
-  // The journal can record a time, but no access.
-  if (blob.kind === "bytes" && !hasOwnMode) return Object.assign({ mtime }, blob);
+  // The journal can record a time, but no access. A served folder needs a temp file in any case.
+  const needsFile = hasOwnMode || tree.places.folders.has(target.bucket);
+  if (blob.kind === "bytes" && !needsFile) return Object.assign({ mtime }, blob);
   if (!hasOwnMode) return await toTempFile(context, blob, target, mtime);
   return await toTempFile(context, blob, target, mtime, async (path) => {
     const wanted = { mode, uid, gid, acl, replaced };
@@ -70,17 +71,32 @@ function setWantedAccess(
   return isRegrouped ? `its group was ${gid} but stays ${replaced.gid}: use chgrp` : unset;
 }
 
-/** Creates the directory of a temp file, and then the file with the access of `target`, if any. */
-function prepareTemp(tree: FileTree, temp: string, target?: KeyAddress): void {
+/** Creates the directory of a temp file. */
+function prepareTemp(tree: FileTree, temp: string): void {
   // Creating an existing directory throws internally, which costs more than a lookup.
   const folder = tree.files.stat(parentOf(tree.temps.path(temp)));
   if (folder?.kind !== "directory") tree.temps.makeFolder(temp);
-  if (target !== undefined) inheritAccess(tree, target, temp);
+}
+
+/** Writes a small body in one step, because asynchronous calls would cost more than the write. */
+function writeTemp(
+  tree: FileTree,
+  target: KeyAddress,
+  temp: string,
+  bytes: Uint8Array,
+  mtime: number,
+): void {
+  prepareTemp(tree, temp);
+  inheritAccess(tree, target, temp);
+  const path = tree.temps.path(temp);
+  using file = tree.files.open(path, true) ?? tree.files.create(path);
+  file.writeSync(bytes);
+  ifOwner(() => file.setMtime(mtime));
 }
 
 /** Returns a synced temp file with the blob's bytes. `setAccess` gives it its own permissions. */
 export async function toTempFile(
-  { files, tree, temps, isStrict }: FileStoreContext,
+  { tree, temps, isStrict }: FileStoreContext,
   blob: FileBlob,
   { bucket, key }: KeyAddress,
   mtime: number,
@@ -88,16 +104,18 @@ export async function toTempFile(
 ): Promise<Extract<FileBlob, { kind: "temp" }>> {
   const temp = temps.newName(bucket) + (setAccess ? RESTORED : "");
   await temps.create(temp, isStrict, async (path) => {
-    if (blob.kind === "temp") await tree.run(bucket, renameFile, temps.path(blob.temp), path);
-    else if (blob.kind === "bytes") {
-      await tree.run(bucket, prepareTemp, temp, { bucket, key });
-      using file = await files.openWritable(path);
-      await file.write(blob.bytes);
+    if (blob.kind === "temp") {
+      await tree.run(bucket, renameFile, temps.path(blob.temp), path);
+      await tree.run(bucket, dateFile, path, mtime);
+    } else if (blob.kind === "bytes") {
+      // A message to a disk's worker would carry the whole buffer of a view.
+      const bytes = tree.disks.isSeparate(bucket) ? new Uint8Array(blob.bytes) : blob.bytes;
+      await tree.run(bucket, writeTemp, { bucket, key }, temp, bytes, mtime);
     } else throw new TypeError("the blob belongs to another version");
-    await tree.run(bucket, dateFile, path, mtime);
     await setAccess?.(path);
   });
-  return { kind: "temp", temp, mtime };
+  const lastByte = blob.kind === "bytes" ? blob.bytes.at(-1) : undefined;
+  return { kind: "temp", temp, mtime, lastByte };
 }
 
 /** Implements `FolderTree.link`. The file keeps its time, because the row of `from` records it. */
