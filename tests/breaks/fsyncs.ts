@@ -343,6 +343,18 @@ export const FSYNCS: readonly Break[] = [
     caughtBy: ["faults/durability/file_store.test.ts", "a link in a mirror's past is durable"],
   },
   {
+    name: "a mirror's past links a file that the journal has not synced",
+    file: "copies/replication/mirror/mirror_past.ts",
+    change: [" && tree?.isSettled(info)", ""],
+    caughtBy: ["faults/durability/file_store.test.ts", "a small object in a mirror's past"],
+  },
+  {
+    name: "the name of a settled file in a mirror's past is not synced",
+    file: "copies/replication/mirror/mirror_past.ts",
+    change: ["await this.#syncName(path);\n    return true;", "return true;"],
+    caughtBy: ["faults/durability/file_store.test.ts", "a small object in a mirror's past"],
+  },
+  {
     name: "a file of a mirror's past is not synced",
     file: "copies/replication/mirror/mirror_past.ts",
     change: ["await file.sync();", ""],
@@ -357,7 +369,7 @@ export const FSYNCS: readonly Break[] = [
   {
     name: "a folder of a mirror's past is not synced",
     file: "copies/replication/mirror/mirror_past.ts",
-    change: ["await this.#files.sync(parentOf(path));", ""],
+    change: ["PRIVATE_FOLDER);\n    await this.#syncName(path);", "PRIVATE_FOLDER);"],
     caughtBy: ["faults/durability/state_files.test.ts", "a record of a mirror's past is durable"],
   },
   {

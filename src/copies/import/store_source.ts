@@ -14,8 +14,10 @@ export function storeSource(store: Store<unknown>): ImportSource {
     listKeys: (bucket) => allVersions(store, bucket),
     has: async (target) => await store.index.find(target) !== undefined,
     open: async (target) => {
-      const parts = await store.findParts(target);
-      const object = await store.openStored(target);
+      using cleanup = new DisposableStack();
+      const object = cleanup.use(await store.openStored(target));
+      const parts = object.info.partCount === undefined ? undefined : await store.findParts(target);
+      cleanup.move();
       const hash = findContentHash(object.info);
       const evidence: Evidence = hash === undefined
         ? { kind: "none", reason: explainMissingHash(object.info) }

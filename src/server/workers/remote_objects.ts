@@ -4,6 +4,7 @@
  * iterated if the result is an asynchronous iterable. Sets may contain only plain data.
  */
 
+import { KiB } from "../../base/limits.ts";
 import { Channel, type Port } from "./channel.ts";
 
 type Callable = (...values: unknown[]) => unknown;
@@ -23,8 +24,9 @@ interface Peer {
 const CLONED_CLASSES = [Set, Date, RegExp];
 const DISPOSE = "[dispose]";
 const ITERATE = "[iterate]";
-/** The number of names that one call takes from an iterator. Other items are taken one by one. */
+/** The names or the bytes that one call takes from an iterator. Other items come one by one. */
 const BATCH_STRINGS = 256;
+const BATCH_BYTES = 64 * KiB;
 const ROOT_ID = 0;
 
 export class RemoteObjects {
@@ -136,7 +138,7 @@ function isPlainData(value: unknown): boolean {
 /** Returns the fields of an object, and the methods and computed fields of its class. */
 function membersOf(value: object): [string, unknown][] {
   if (Symbol.asyncIterator in value) {
-    return [[ITERATE, () => openBatches(value as AsyncIterable<unknown>)]];
+    return [[ITERATE, () => takeBatch((value as AsyncIterable<unknown>)[Symbol.asyncIterator]())]];
   }
   const members = Object.entries(value);
   const all = value as Members;
@@ -147,32 +149,34 @@ function membersOf(value: object): [string, unknown][] {
   return members.concat(methods.map((name) => [name, all[name]]));
 }
 
-interface Batches {
-  /** Returns no items at the end. */
-  take(): Promise<unknown[]>;
-  end(): Promise<void>;
+/** The next items of an iterator. The last batch has no `rest`, so a small body needs one call. */
+interface Batch {
+  readonly items: readonly unknown[];
+  readonly rest?: { take(): Promise<Batch>; end(): Promise<void> };
 }
 
-function openBatches(items: AsyncIterable<unknown>): Batches {
-  const iterator = items[Symbol.asyncIterator]();
-  return {
-    async take() {
-      const batch: unknown[] = [];
-      for (let next = await iterator.next(); !next.done; next = await iterator.next()) {
-        if (batch.push(next.value) === BATCH_STRINGS || typeof next.value !== "string") break;
-      }
-      return batch;
-    },
-    end: async () => void await iterator.return?.(),
-  };
+async function takeBatch(iterator: AsyncIterator<unknown>): Promise<Batch> {
+  const items: unknown[] = [];
+  let bytes = 0;
+  for (let next = await iterator.next(); !next.done; next = await iterator.next()) {
+    const { value } = next;
+    const isSmall = value instanceof Uint8Array && (bytes += value.length) < BATCH_BYTES;
+    // The iterator may reuse the buffer for its next chunk.
+    const count = items.push(isSmall ? new Uint8Array(value) : value);
+    if (count < BATCH_STRINGS && (isSmall || typeof value === "string")) continue;
+    const end = async (): Promise<void> => void await iterator.return?.();
+    return { items, rest: { take: () => takeBatch(iterator), end } };
+  }
+  return { items };
 }
 
 async function* iterateBatches(opening: Promise<unknown>): AsyncGenerator<unknown> {
-  const { take, end } = await opening as Batches;
+  let batch = await opening as Batch;
   try {
-    for (let batch = await take(); batch.length > 0; batch = await take()) yield* batch;
+    yield* batch.items;
+    while (batch.rest !== undefined) yield* (batch = await batch.rest.take()).items;
   } finally {
-    await end().catch(() => {}); // An earlier error is the one to report.
+    await batch.rest?.end().catch(() => {}); // An earlier error is the one to report.
   }
 }
 

@@ -206,6 +206,19 @@ Deno.test("a link in a mirror's past is durable", async () => {
   disk.assertDurable(`${dataDir}/.past`);
 });
 
+Deno.test("a small object in a mirror's past is durable, whether or not it had settled", async () => {
+  await using world = await openStore();
+  const { disk, dataDir, store } = world;
+  const past = new MirrorPast({ store, files: diskFiles }, dataDir, await store.findBucket(BUCKET));
+  await put(store, "settled", "first");
+  await world.settle();
+  await put(store, "recent", "second");
+  for (const key of ["recent", "settled"]) {
+    await (await past.findKey(key)).current.save();
+    disk.assertDurable(`${dataDir}/.past`);
+  }
+});
+
 Deno.test("each step of a refill is durable", async () => {
   await using world = await openStore();
   const { disk, store, folder } = world;

@@ -325,7 +325,12 @@ export class MirrorPast implements PastStorage {
     return { versions: await Array.fromAsync(found.values(), describe), problem };
   }
 
+  get #isVersioned(): boolean {
+    return this.#store.findRecordedBucket(this.#bucket.name)?.versioning !== undefined;
+  }
+
   async #openVersion(saved: SavedObject): Promise<SourceObject | undefined> {
+    if (!this.#isVersioned) return undefined;
     const version = await findVersionOf(saved, await this.findKey(saved.info.key));
     return (await version?.describe?.())?.open();
   }
@@ -355,12 +360,15 @@ export class MirrorPast implements PastStorage {
     if (object === undefined) return undefined;
     const { info, parts, evidence } = object;
     // The store replaces a file by renaming another one, so a link keeps the old content. A small
-    // file is copied unless it has been moved, so that the past does not share its damage.
-    const path = info.meta.encryption ? undefined : await this.#store.index.tree?.findPath(info);
+    // version is copied unless it has been moved, so that the past does not share its damage.
+    const { tree } = this.#store.index;
+    const path = info.meta.encryption ? undefined : await tree?.findPath(info);
     const isShared = path && this.#files.findDetails(path)?.sharedId && { isShared: true };
     const original = isShared || info.size > INLINE_BODY_BYTES_MAX ? path : undefined;
     const saved = { kind: "object", info, parts, evidence, ...isShared } as const;
-    await this.#writeFile(nameOf(saved), () => object.body(), original);
+    const isLinked = path && !this.#isVersioned && tree?.isSettled(info) &&
+      await this.#linkDurable(path, nameOf(saved));
+    if (!isLinked) await this.#writeFile(nameOf(saved), () => object.body(), original);
     return saved;
   }
 
@@ -369,11 +377,22 @@ export class MirrorPast implements PastStorage {
     if (file === undefined) throw damaged(this.path + name);
     for (let left = stat?.size ?? 0; left > 0;) {
       const buffer = new Uint8Array(Math.min(left, READ_BUFFER_BYTES));
-      const length = await file.read(buffer);
+      // An asynchronous read of a small file costs ten times as much as a synchronous one.
+      const isSmall = left <= INLINE_BODY_BYTES_MAX;
+      const length = isSmall ? file.readSync(buffer) : await file.read(buffer);
       if (length === 0) return;
       left -= length;
       yield buffer.subarray(0, length);
     }
+  }
+
+  /** Links a file whose content is durable, which needs only the shared sync of the folder. */
+  async #linkDurable(original: string, name: string): Promise<boolean> {
+    const path = this.path + name;
+    await this.#makeFolder(parentOf(path));
+    if (!this.#files.link(original, path)) return false;
+    await this.#syncName(path);
+    return true;
   }
 
   /** Links the file `original` if that is possible, and writes the body otherwise. */
@@ -392,6 +411,10 @@ export class MirrorPast implements PastStorage {
       // A rename does nothing if both names are links to one file.
       if (files.stat(temp, true)) files.remove(temp);
     }
+    await this.#syncName(path);
+  }
+
+  async #syncName(path: string): Promise<void> {
     await this.#folderSyncs.sync(parentOf(path));
   }
 
@@ -399,7 +422,7 @@ export class MirrorPast implements PastStorage {
     if (this.#files.stat(path) !== undefined) return;
     await this.#makeFolder(parentOf(path));
     this.#files.makeDirectory(path, PRIVATE_FOLDER);
-    await this.#files.sync(parentOf(path));
+    await this.#syncName(path);
   }
 }
 

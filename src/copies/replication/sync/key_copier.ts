@@ -419,16 +419,17 @@ export class KeyCopier {
     const completeMs = progress.past?.coverage?.completeMs ?? Infinity;
     // A sync without any time replaces a lost copy.
     if (firstMs === Infinity || firstMs < completeMs || (kind === "update" && !unqueuedMs)) return;
-    const found = await store.index.find(address);
-    if (found?.kind !== "object") return;
+    const found = address.pinned ? undefined : await store.index.find(address);
+    const info = found?.kind === "object" ? found.info : address.pinned?.info;
+    if (info === undefined) return;
     const { clock } = holds;
-    const { modifiedMs, arrivedMs } = found.info;
+    const { modifiedMs, arrivedMs } = info;
     // An upload that release 1.0.0-rc.1 has queued can have the date of its file.
     const isDated = arrivedMs !== firstMs && modifiedMs <= firstMs &&
       placeReading(clock, modifiedMs) === modifiedMs &&
       !isInDoubt(clock);
     if (kind !== "found" && unqueuedMs === undefined && isDated) return;
-    await usePastOf(destination, (storage) => keepArrival(storage, found.info, keeping));
+    await usePastOf(destination, (storage) => keepArrival(storage, info, keeping));
   }
 
   /** Records the absence in the past. The copy stays, because the file may have been lost. */

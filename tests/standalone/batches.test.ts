@@ -1,0 +1,196 @@
+/** Tests what happens to a served folder while a batch of changes is under way, and its cost. */
+
+import { assert, assertEquals } from "@std/assert";
+import { existsSync, readdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { diskFiles } from "../../src/base/disk/files.ts";
+import { MirrorPast } from "../../src/copies/replication/mirror/mirror_past.ts";
+import { openCopyReader } from "../../src/copies/replication/past/copy_reader.ts";
+import { keepPast } from "../../src/copies/replication/past/past_keeper.ts";
+import { Restore } from "../../src/copies/restore/restore.ts";
+import { StoreWriter } from "../../src/copies/restore/writers/store_writer.ts";
+import { destinationOf } from "../../src/server/recovery/destination.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import {
+  at,
+  bodyOf,
+  BUCKET,
+  createBucket,
+  put,
+  readText,
+} from "../contract/object_store/support.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const KEYS = Array.from({ length: 64 }, (_, n) => `album/${100 + n}`);
+const MIDDLE = KEYS[KEYS.length / 2];
+
+/** Opens a store that counts its file operations, and calls `before` ahead of each. */
+async function openWorld(isServed = true) {
+  const stack = new AsyncDisposableStack();
+  const root = stack.use(await TempDir.make()).path;
+  const dataDir = `${root}/data`;
+  const folder = isServed ? `${root}/photos` : `${dataDir}/${BUCKET}`;
+  for (const path of isServed ? [dataDir, folder] : [dataDir]) Deno.mkdirSync(path);
+  const world = { root, dataDir, folder, calls: [], before: (_name, ..._values) => {} };
+  const observed = (name, call) => (...values) => {
+    world.calls.push(name);
+    world.before(name, ...values);
+    const result = call(...values);
+    if (name === "create") result.sync = observed("sync", result.sync.bind(result));
+    return result;
+  };
+  const files = Object.fromEntries(
+    Object.entries(diskFiles).map(([name, it]) => [name, it && observed(name, it)]),
+  );
+  const folders = new Map(isServed ? [[BUCKET, { path: folder, isReadOnly: false }]] : []);
+  const store = stack.use(await openFileStore({ dataDir, folders, files, durability: "strict" }));
+  if (!isServed) await createBucket(store, BUCKET);
+  await Promise.all(KEYS.map((key) => put(store, key, "old")));
+  await store.index.tree.flush();
+  return Object.assign(world, { files, store, [Symbol.asyncDispose]: () => stack.disposeAsync() });
+}
+
+/** Runs `action` once, before the first file operation that `matches`. */
+function interrupt(world, matches: (name, ...values) => boolean, action: () => void): void {
+  world.before = (...call) => {
+    if (!matches(...call)) return;
+    world.before = () => {};
+    action();
+  };
+}
+
+/** Returns the keys whose change was acknowledged. */
+async function changeAll(change: (key: string) => Promise<unknown>): Promise<string[]> {
+  const outcomes = await Promise.allSettled(KEYS.map(change));
+  return KEYS.filter((_, n) => outcomes[n].status === "fulfilled");
+}
+
+const CHANGES = {
+  uploads: (store, key) => put(store, key, "new"),
+  deletions: (store, key) => store.delete(at(key)),
+};
+
+for (const [name, change] of Object.entries(CHANGES)) {
+  const contentOf = (path) => existsSync(path) ? Deno.readTextFileSync(path) : undefined;
+  const wanted = name === "uploads" ? "new" : undefined;
+
+  Deno.test(`${name} succeed only once they are synced on the folder's own disk`, async () => {
+    await using world = await openWorld();
+    const { root, folder, store } = world;
+    interrupt(world, (call, path) => call === "sync" && path === `${folder}/album`, () => {
+      Deno.renameSync(folder, `${root}/unplugged`);
+      Deno.mkdirSync(`${folder}/album`, { recursive: true });
+    });
+    assertEquals(await changeAll((key) => change(store, key)), []);
+    assertEquals(readdirSync(folder, { recursive: true }), ["album"]);
+    Deno.removeSync(folder, { recursive: true });
+    Deno.renameSync(`${root}/unplugged`, folder);
+    await until(async () => {
+      await store.index.tree.flush();
+      return store.index.journalLoad.entries === 0;
+    }, "an empty journal");
+    assertEquals(await store.findOutage("buckets"), undefined);
+    assertEquals(await changeAll((key) => change(store, key)), KEYS);
+    for (const key of KEYS) assertEquals(contentOf(`${folder}/${key}`), wanted);
+  });
+
+  Deno.test(`${name} follow no link that replaces their folder`, POSIX_ONLY, async () => {
+    await using world = await openWorld();
+    const { root, folder, store } = world;
+    const outside = KEYS.map((key) => `${root}/outside/${key}`);
+    Deno.mkdirSync(dirname(outside[0]), { recursive: true });
+    for (const path of outside) Deno.writeTextFileSync(path, "private");
+    // The last operation of one key's change gives the folder its time back.
+    let isHalfway = false;
+    const endsKey = (call, path) => {
+      isHalfway ||= call === "rename" && path === `${folder}/${MIDDLE}`;
+      return isHalfway && call === "setMtime";
+    };
+    interrupt(world, endsKey, () => {
+      Deno.renameSync(`${folder}/album`, `${root}/album`);
+      Deno.symlinkSync(`${root}/outside/album`, `${folder}/album`);
+    });
+    await changeAll((key) => change(store, key));
+    assert(Deno.lstatSync(`${folder}/album`).isSymlink);
+    assertEquals(readdirSync(`${root}/outside/album`).length, KEYS.length);
+    for (const path of outside) assertEquals(contentOf(path), "private");
+  });
+}
+
+const RESTORES = {
+  replaces: (store, info) => store.rewrite(info, undefined, bodyOf("old"), {}),
+  removes: (store, info) => store.delete(at(info.key), {}, { by: "restore" }),
+};
+
+for (const [name, restore] of Object.entries(RESTORES)) {
+  Deno.test(`the owner's edit wins while a batch of a restore ${name} files`, async () => {
+    await using world = await openWorld();
+    const { root, folder, store } = world;
+    const infos = new Map();
+    for (const key of KEYS) infos.set(key, await store.head(at(key)));
+    let waiting = [];
+    // The batch's other keys have been committed by then, and only their files remain to change.
+    const isMidBatch = (call, path) => {
+      if (call !== "rename" || !KEYS.some((key) => path === `${folder}/${key}`)) return false;
+      waiting = KEYS.filter((key) => !store.index.tree.isSettled(at(key)))
+        .filter((key) => `${folder}/${key}` !== path && untouched.has(key));
+      untouched.delete(path.slice(folder.length + 1));
+      return waiting.length >= 2;
+    };
+    const untouched = new Set(KEYS);
+    interrupt(world, isMidBatch, () => {
+      Deno.writeTextFileSync(`${folder}/${waiting[0]}`, "the owner's");
+      Deno.linkSync(`${folder}/${waiting[1]}`, `${root}/snapshot`); // This is no edit.
+    });
+    const restored = await changeAll((key) => restore(store, infos.get(key)));
+    assertEquals(KEYS.filter((key) => !restored.includes(key)), [waiting[0]]);
+    assertEquals(await readText(store, waiting[0]), "the owner's");
+  });
+}
+
+/** Returns the file operations for each key, and those among them that need another thread. */
+async function measure(world, work: () => Promise<unknown>) {
+  world.calls.length = 0;
+  await work();
+  await world.store.index.tree.flush();
+  const waits = world.calls.filter((it) => ["sync", "discard", "openWritable"].includes(it));
+  return { calls: world.calls.length / KEYS.length, waits: waits.length / KEYS.length };
+}
+
+function assertAtMost(cost: Record<string, number>, limits: Record<string, number>): void {
+  assert(Object.keys(limits).every((it) => cost[it] <= limits[it]), JSON.stringify(cost));
+}
+
+Deno.test("a deletion and its undoing need few operations for each file", POSIX_ONLY, async () => {
+  await using served = await openWorld();
+  await using mirror = await openWorld(false);
+  const { store, dataDir } = served;
+  const past = new MirrorPast(mirror, mirror.dataDir, await mirror.store.findBucket(BUCKET));
+  const atMs = Date.now();
+  const keeping = { keepMs: 60_000, nowMs: atMs + 1, changesMs: [atMs + 1], usage: {} };
+  const follow = async (key) => {
+    await keepPast(past, { key, next: undefined, isDestructive: true }, keeping);
+    await mirror.store.delete(at(key));
+  };
+  const deleted = await measure(served, () => changeAll((key) => store.delete(at(key))));
+  assertAtMost(deleted, { calls: 35, waits: 1.25 });
+  // A key waits only for the fsync of its record, and for the unlink of its file.
+  assertAtMost(await measure(mirror, () => changeAll(follow)), { calls: 50, waits: 2.9 });
+
+  const reader = await openCopyReader(past, true);
+  const bucket = await store.findBucket(BUCKET);
+  const writer = new StoreWriter({ ...destinationOf(store, dataDir), bucket });
+  const tasksOf = async (key) => {
+    const state = await (await reader.openKey(key)).at(atMs);
+    const offer = { ...state, url: "mirror", file: { mtimeMs: 1_234, mode: undefined } };
+    return [{ key, policy: { existing: "replace", atMs }, offers: [offer] }];
+  };
+  const restore = new Restore({ bucket: BUCKET });
+  const undone = await measure(served, () => restore.run(writer, KEYS, tasksOf));
+  assertEquals(restore.account.toJSON().verified, KEYS.length);
+  assertEquals(Number(Deno.statSync(`${served.folder}/${MIDDLE}`).mtime), 1_234);
+  assertEquals(await readText(store, MIDDLE), "old");
+  assertAtMost(undone, { calls: 58, waits: 1.9 });
+});
