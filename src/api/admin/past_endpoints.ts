@@ -1,5 +1,6 @@
 /** The endpoints that list and read the past. `authorizePast` decides what a caller gets. */
 
+import { Batches } from "../../base/async/batches.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { invalidArgument, messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -211,7 +212,13 @@ function contentHeaders(key: string, { size, modifiedMs }: ObjectInfo, type: str
 export function streamEvents(work: (emit: EmitAny) => Promise<RestoreEvent>): Reply {
   const { readable, writable } = new TextEncoderStream();
   const writer = writable.getWriter();
-  const emit: EmitAny = (event) => writer.write(`${JSON.stringify(event)}\n`);
+  // The events of concurrent keys share a write, which costs more than encoding one of them.
+  const lines = new Batches<string, void>({
+    run: (batch) => writer.write(batch.join("")).then(() => batch.map(() => {})),
+    concurrency: 1,
+    itemsMax: Infinity,
+  });
+  const emit: EmitAny = (event) => lines.add(`${JSON.stringify(event)}\n`);
   // A write fails only if the client has disconnected.
   const ignore = (): void => {};
   const timer = setInterval(() => writer.write("\n").catch(ignore), KEEP_ALIVE_MS);

@@ -23,6 +23,9 @@ import { requireSpace } from "../../copies/restore/writers/require_space.ts";
 
 type AskServer = (request: FolderRequest, emit: Emit) => Promise<RestoreReport>;
 
+/** The files that have arrived, and are being synced while the next ones arrive. */
+const FINISHING_MAX = 64;
+
 interface Arrival {
   readonly writer: WritableStreamDefaultWriter<Uint8Array>;
   /** The problem with the file, or undefined if it was written as recorded. */
@@ -41,9 +44,17 @@ export async function download(
   using _folders = fillFolders(to);
   const arrivals = new Map<string, Arrival>();
   const local = new Account();
+  /** The arrivals that have ended, by key and oldest first. */
+  const finishing = new Map<string, Promise<void>>();
+  const finish = async (key: string, arrival: Arrival, isIntact: boolean): Promise<void> => {
+    const failure = await end(arrival, isIntact);
+    if (failure && isIntact) local.add(failure.outcome, `${request.bucket}/${key}`, failure.reason);
+    finishing.delete(key);
+  };
   try {
     const report = await ask({ ...request, resumeAt }, async (event) => {
       if (event.kind === "folders") {
+        await Promise.all(finishing.values()); // A link must not appear in the path of a write.
         for (const it of await makePlainEntries(to, [...event.folders, ...event.links ?? []])) {
           local.add(it.outcome, `${request.bucket}/${it.key}`, it.reason);
         }
@@ -51,6 +62,7 @@ export async function download(
       }
       if (event.kind === "progress") return await emit({ ...event, totalBytes });
       if (event.kind === "file") {
+        await finishing.get(event.file.key); // The next copy follows one that was damaged.
         arrivals.set(event.file.key, receive(to, event.file));
         return;
       }
@@ -60,14 +72,14 @@ export async function download(
         return await arrival?.writer.write(Uint8Array.fromBase64(event.base64)).catch(ignore);
       }
       arrivals.delete(event.key);
-      const failure = arrival && await end(arrival, event.isIntact);
-      if (failure && event.isIntact) {
-        local.add(failure.outcome, `${request.bucket}/${event.key}`, failure.reason);
-      }
+      if (arrival) finishing.set(event.key, finish(event.key, arrival, event.isIntact));
+      if (finishing.size >= FINISHING_MAX) await finishing.values().next().value;
     });
+    await Promise.all(finishing.values());
     return withFailures(report, local);
   } finally {
     for (const arrival of arrivals.values()) await end(arrival, false);
+    await Promise.all(finishing.values());
   }
 }
 
@@ -80,17 +92,19 @@ async function planDownload(
   let lacking: string | undefined;
   let last = "";
   let bytes = 0;
+  const isNew = diskFiles.stat(resolveAbsolute(to)) === undefined;
   const { account } = await ask({ ...request, isDryRun: true }, async (event) => {
     if (event.kind !== "file") return;
     const { key } = event.file;
-    bytes += measurePlainFile(to, event.file);
+    bytes += isNew ? event.file.size : measurePlainFile(to, event.file);
+    if (isNew) return;
     if (compareUtf8(key, last) > 0) last = key;
     if (lacking !== undefined && compareUtf8(key, lacking) > 0) return;
     if (!(await placePlainFile(to, event.file).catch(ignore))?.present?.hasContent) lacking = key;
   });
   await requireSpace([[to, bytes]], "or use another --to");
   // A key that this run has missed could otherwise pass for a file that is present.
-  const isFromStart = account.failed + account.leftOut > 0 || !diskFiles.stat(resolveAbsolute(to));
+  const isFromStart = account.failed + account.leftOut > 0 || isNew;
   return { resumeAt: isFromStart ? "" : lacking ?? `${last}\0`, totalBytes: bytes };
 }
 

@@ -93,7 +93,7 @@ export class Restore {
   ): Promise<void> {
     return visitKeys(items, async (item, slot) => {
       const tasks = await tasksOf(item);
-      const isShared = tasks.length === 1 && tasks[0]?.policy.originals !== undefined;
+      const isShared = tasks.length === 1;
       for (const task of tasks) await this.runTask(writer, task, isShared ? slot : undefined);
       this.#visitedKeys++;
       if (performance.now() - this.#reportedMs >= PROGRESS_MS) await this.#reportProgress();

@@ -5,6 +5,7 @@ import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { needsFilling } from "../../copies/restore/served_folders.ts";
 import { isWritable, makePrivate } from "../../base/disk/file_access.ts";
 import { diskFiles, unlessUnreadable } from "../../base/disk/files.ts";
+import { folderPrefixOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { ObjectProblem } from "../../copies/import/source_content.ts";
 import type { Log } from "../../base/log.ts";
@@ -28,6 +29,8 @@ import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 import type { OutageRetries } from "../../copies/remote/outage_retries.ts";
 import type { ServerSetup } from "../../copies/replication/format/server_setup.ts";
+
+const WRITABLE_FOLDERS_MAX = 1000;
 
 /** The copy that `--from` names, and the settings of the command. */
 export interface NamedCopy {
@@ -65,15 +68,22 @@ export function destinationOf(store: Store<unknown>, dataDir: string): ImportDes
   const files = store.index instanceof FileIndex ? store.index.integrity : undefined;
   const replaced = new ReplacedObjects(store, resolveAbsolute(dataDir), files);
   const recovery = findRecovery(store);
+  /** The folders that have been found writable. The store refuses a write if that has changed. */
+  const writable = new Set<string>();
   return {
     store,
     files: recovery,
     preserve: replaced.preserve.bind(replaced),
     // The store would accept the write, and then fail to complete it.
     async requireWritable(target) {
+      const prefix = `${target.bucket}/${folderPrefixOf(target.key)}`;
+      if (writable.has(prefix)) return;
       const folder = await recovery?.findUnwritable(target);
-      if (folder === undefined) return;
-      throw new ObjectProblem(`${folder} is not writable: use chmod, and run the command again`);
+      if (folder !== undefined) {
+        throw new ObjectProblem(`${folder} is not writable: use chmod, and run the command again`);
+      }
+      if (writable.size >= WRITABLE_FOLDERS_MAX) writable.clear();
+      writable.add(prefix);
     },
   };
 }

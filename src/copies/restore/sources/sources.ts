@@ -231,7 +231,9 @@ export class Sources implements AsyncDisposable {
     const keys = new Set<string>();
     for await (const key of changed.values()) {
       if (keys.size < LOOKUPS_MAX) keys.add(key);
-      if (key.startsWith(folder) && await find(key) === "object") objects--;
+      const mayBeCounted = key.startsWith(folder) &&
+        await tree?.mayExist({ bucket, key }) !== false;
+      if (mayBeCounted && await find(key) === "object") objects--;
     }
     const isFew = folders !== undefined && keys.size < LOOKUPS_MAX;
     if (!await source.hasAll(reader, isFew ? keys : undefined)) return undefined;

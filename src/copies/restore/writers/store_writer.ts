@@ -80,7 +80,9 @@ export class StoreWriter implements Writer {
     const { store, bucket, trustsRecords } = this.#options;
     const { key, policy } = task;
     const address = { bucket: bucket.name, key, isBackground: true };
-    const old = await findObject(store, address);
+    // Proving an absence is slow, and the condition of the write does that anyway.
+    const isFree = object !== undefined && await store.index.tree?.mayExist(address) === false;
+    const old = isFree ? undefined : await findObject(store, address);
     const apply: Place["apply"] = (change, body) =>
       this.#change(address, object, old, change, body);
     const displacesVersion = mayHideNull(bucket, key, old) &&
