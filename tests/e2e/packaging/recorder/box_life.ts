@@ -4,7 +4,6 @@ import { hash } from "node:crypto";
 import { assert, assertEquals } from "@std/assert";
 import { patternBytes } from "../../../support/bytes.ts";
 import { watchLogLine } from "../../../support/internal_errors.ts";
-import { readMetric } from "../../../support/programs/metric.ts";
 import type { SeededRandom } from "../../../support/seed.ts";
 import { until } from "../../../support/until.ts";
 import { type Box, CLOCK_FILE, DISK, type Endpoint, QUOTA_BYTES } from "./fleet.ts";
@@ -255,7 +254,8 @@ export class BoxLife {
     const { api } = this.#box;
     const onBox = await api.list("rec");
     const copies = await this.#listCopies();
-    const dropped = await readMetric(api, 'zs3_dropped_unsent_total{bucket="rec"}');
+    const { text } = await api.send("GET", "/_zs3/metrics");
+    const dropped = Number(/^zs3_dropped_unsent_total{bucket="rec"} (.*)$/m.exec(text)?.[1]);
     for (const { key, md5, earlier } of this.recordings) {
       assertEquals(onBox.get(key) ?? md5, md5, key);
       assert([md5, ...earlier].includes(copies.get(key) ?? md5), `the copy of ${key} differs`);
