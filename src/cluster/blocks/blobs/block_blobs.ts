@@ -100,7 +100,10 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     const fetcher = mustVerify ? exchange : this.#leasing(blob, openedMs);
     // A single-block object is fetched before the response starts, so that an unavailable block
     // causes an error response instead of a truncated body. `body` takes over the block.
-    let fetched = only && new OpenBlock(only, fetcher, this.#memory);
+    // A block that has served a short range is left to the download's own first read, which also
+    // precedes the response, and may need only a piece.
+    const isSummed = only && purpose === "download" && this.#memory.sums.has(only.hash);
+    let fetched = only && !isSummed ? new OpenBlock(only, fetcher, this.#memory) : undefined;
     await fetched?.load();
     const open = (block: BlockRef): OpenBlock => {
       const opened = fetched ?? new OpenBlock(block, fetcher, this.#memory);
@@ -109,7 +112,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     };
     return {
       info,
-      isVerified: only !== undefined,
+      isVerified: fetched !== undefined,
       body: (range) => readBlocks(blocks, open, this.#memory, range),
       [Symbol.dispose]: () => fetched?.[Symbol.dispose](),
     };

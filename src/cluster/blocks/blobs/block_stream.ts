@@ -76,8 +76,9 @@ class BlockSource implements ChunkSource {
     const current = this.#current;
     if (current === undefined) throw new Error("the stream of blocks has been closed");
     const count = Math.min(buffer.length, current.end - current.offset);
-    const fill = this.#isShort ? "fillShort" : "fill";
-    await current.block[fill](buffer.subarray(0, count), current.offset);
+    const wanted = buffer.subarray(0, count);
+    if (this.#isShort) await current.block.fillShort(wanted, current.offset);
+    else await current.block.fill(wanted, current.offset);
     if (current !== this.#current) return count; // The stream was cancelled in the meantime.
     if (this.#memory.allowsPrefetch && !this.#isShort) void this.#next?.block.load();
     current.offset += count;
