@@ -150,6 +150,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     disks.giveUp();
     this.#context.watches[Symbol.dispose]();
     this.#reconciler[Symbol.dispose]();
+    this.#scan[Symbol.dispose]();
     await this.#survey.idle();
     await this.sums.bytesWithoutSums.idle();
     await this.#context.learner[Symbol.asyncDispose]();

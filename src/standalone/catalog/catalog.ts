@@ -110,6 +110,7 @@ class Reader extends CatalogSession {
 
 /** Writes to the catalog, and invalidates the cache of `Reader` synchronously at commit. */
 class Change extends CatalogSession implements CatalogChange {
+  onDeleteObject: (bucket: string, key: string) => void = () => {};
   readonly #group: Writer;
   readonly #reader: Reader;
   /** The rows that the open transaction has changed, for which the reader is out of date. */
@@ -191,6 +192,7 @@ class Change extends CatalogSession implements CatalogChange {
   override deleteObject(bucket: string, key: string): void {
     this.#changesObject(bucket, key);
     super.deleteObject(bucket, key);
+    this.onDeleteObject(bucket, key);
   }
 
   /**
@@ -277,6 +279,8 @@ function readOnlyWriter(statements: Statements, isInPlace: () => boolean): Write
 }
 
 export class Catalog {
+  /** Runs within each transaction that deletes an object's row. */
+  onDeleteObject: (bucket: string, key: string) => void = () => {};
   /** A reader that sees only committed changes. */
   readonly read: Reader;
   /** The state of the database file and its commits. */
@@ -298,6 +302,7 @@ export class Catalog {
     this.#statements = new Statements(connection, path);
     this.read = new Reader(this.#statements, findRevision);
     this.#change = new Change(group, this.read);
+    this.#change.onDeleteObject = (bucket, key) => this.onDeleteObject(bucket, key);
   }
 
   /** Opens or creates the catalog. Throws if the file is not a catalog or a newer zs3 wrote it. */

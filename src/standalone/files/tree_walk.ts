@@ -94,14 +94,19 @@ export async function* readFolder(
     for await (const entry of root.files.readDirectory(folder)) {
       if (isWanted?.(entry) === false) continue;
       const { name, kind } = entry;
-      const isInternal = name.startsWith(BUCKET_TEMP) || (path === "" && name === BUCKET_VERSIONS);
-      const isIgnored = name === FOLDER_ICON || (root.isServedFolder && isInSystemFolder(name));
-      if (!isInternal && !isIgnored) yield look(() => classifyEntry(root, join(path, name), kind));
+      if (isIgnored(root, path, name)) continue;
+      yield look(() => classifyEntry(root, join(path, name), kind));
     }
   } catch (error) {
     // A bucket that is a mount point may contain `lost+found`, which only root can read.
     if (!(SYSTEM_FOLDERS.has(path) && error instanceof Deno.errors.PermissionDenied)) throw error;
   }
+}
+
+/** Returns whether an entry of the directory belongs to zs3 itself or to the operating system. */
+export function isIgnored(root: BucketRoot, path: string, name: string): boolean {
+  const isInternal = name.startsWith(BUCKET_TEMP) || (path === "" && name === BUCKET_VERSIONS);
+  return isInternal || name === FOLDER_ICON || (root.isServedFolder && isInSystemFolder(name));
 }
 
 /** Decides what an entry is, without opening it. */
@@ -179,8 +184,8 @@ export function listNonBuckets(
   return files.readDirectorySync(dataDir).flatMap(({ name, kind }) => {
     const isBucket = kind === "directory" && isStoredBucketName(name);
     const what = reasons[kind];
-    const isIgnored = isBucket || name.startsWith(".") || SYSTEM_FOLDERS.has(name);
-    return isIgnored || what === undefined ? [] : { kind: "skipped", subject: name, what };
+    const isExpected = isBucket || name.startsWith(".") || SYSTEM_FOLDERS.has(name);
+    return isExpected || what === undefined ? [] : { kind: "skipped", subject: name, what };
   });
 }
 

@@ -5,7 +5,8 @@
  *
  * A large directory is scanned one window of keys at a time, so that a listing waits only for the
  * keys of its page. The catalog records the directory's stamp in the column `mtime` once all
- * windows are done.
+ * windows are done. If the directory changes, the windows are read again, unless
+ * followed_directories.ts knows which names have changed.
  */
 
 import { Semaphore } from "../../base/async/semaphore.ts";
@@ -17,13 +18,20 @@ import { isWithin } from "../../base/disk/paths.ts";
 import { backdateFolder } from "../files/file_steps.ts";
 import type { FolderState } from "../files/file_tree.ts";
 import { removeNewFile } from "../files/folder_access.ts";
-import { directoriesOf, keyToPath } from "../files/key_path.ts";
+import { directoriesOf, keyToAliasPath, keyToPath } from "../files/key_path.ts";
 import { readFolder, type TreeEntry } from "../files/tree_walk.ts";
 import { foldPages, type KeyPlace, type ScanRange } from "../../store/listing.ts";
 import { compareUtf8, prefixEnd } from "../../store/names.ts";
-import { type DirectoryWindow, readWindow, type WindowQuery } from "./directory_window.ts";
-import { ALL_KEYS, earlier, findGap, type KeyRange } from "./key_ranges.ts";
+import {
+  type DirectoryWindow,
+  type FoundEntries,
+  readNames,
+  readWindow,
+  type WindowQuery,
+} from "./directory_window.ts";
+import { addRange, ALL_KEYS, earlier, findCovered, findGap, type KeyRange } from "./key_ranges.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
+import { FollowedDirectories } from "./followed_directories.ts";
 import { keepsFolderTimes } from "./folder_times.ts";
 import { checkSwapped } from "./swapped_folders.ts";
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
@@ -33,7 +41,8 @@ import { askEach, look } from "../../base/disk/lookups.ts";
 
 /** The entries of a large directory that are indexed at a time. Each window rereads it. */
 export const SCAN_WINDOWS = { listing: 2048, indexing: 50_000 };
-const SCANNED_RANGES_MAX = 1000; // windows remembered per directory
+/** The number of entries from which a directory that changes is followed. */
+const FOLLOWED_ENTRIES_MIN = 500;
 
 /** The state of a directory whose scan has begun and is not complete. */
 interface Progress {
@@ -44,7 +53,7 @@ interface Progress {
   readonly scanned: KeyRange[];
 }
 
-export class DirectoryScan {
+export class DirectoryScan implements Disposable {
   /** Whether a listing may have left directories unscanned. The indexer resets it. */
   hasLeftWork = true;
   filesAdded = 0;
@@ -53,6 +62,7 @@ export class DirectoryScan {
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
   readonly #progress = new Map<string, Progress>();
+  readonly #followed: FollowedDirectories;
   /** The scans in flight for listings, by directory and first key. */
   readonly #scanning = new Map<string, Promise<KeyRange | undefined>>();
   /** Admits one large window at a time, because each takes up to 30 MB. */
@@ -61,6 +71,13 @@ export class DirectoryScan {
   constructor(context: FileStoreContext, reconciler: FileReconciler) {
     this.#context = context;
     this.#reconciler = reconciler;
+    this.#followed = new FollowedDirectories(context.tree);
+    // The file can outlast its row, if it wins against a deletion or its folder was moved away.
+    context.catalog.onDeleteObject = (bucket, key) => this.#doubt(bucket, key);
+  }
+
+  [Symbol.dispose](): void {
+    this.#followed[Symbol.dispose]();
   }
 
   /**
@@ -118,7 +135,8 @@ export class DirectoryScan {
     let scanned = await scanWindow(await next(), SCAN_WINDOWS.listing);
     for (let last = ""; scanned && isUnscanned();) {
       using _turn = await this.#largeWindows.acquire(1);
-      const from = await next();
+      // The earlier windows of a followed directory stay valid when it changes.
+      const from: string = (this.#followed.has(directory) ? scanned.to : undefined) ?? await next();
       if (compareUtf8(from, last) <= 0) break;
       scanned = await scanWindow(from, SCAN_WINDOWS.indexing);
       last = from;
@@ -231,13 +249,10 @@ export class DirectoryScan {
       ? known
       : { mtime: await this.#stamp(directory, stat), ino: stat.ino, scanned: [] };
     this.#progress.set(id, progress);
-    const window = await readWindow(tree, directory, query);
-    await this.#removeMissing(bucket, prefix, "/", window);
-    await this.#addFound(bucket, window, query.signal);
+    const isChanging = progress.mtime === null || directory.mtime !== null;
+    const range = await this.#updateRows(directory, query, isChanging);
     await checkSwapped(this.#context, directory, stat.ino);
-    if (progress.scanned.push(window.range) > SCANNED_RANGES_MAX) {
-      progress.scanned.splice(1, 1);
-    }
+    addRange(progress.scanned, range);
     for (const listener of this.listeners) listener(directory);
     await catalog.transact((change) => {
       if (this.#progress.get(id) !== progress) return;
@@ -247,7 +262,43 @@ export class DirectoryScan {
         if (isComplete && this.#progress.get(id) === progress) this.#progress.delete(id);
       });
     });
+    return range;
+  }
+
+  /** Reads the window, unless the directory has been followed since an earlier read of it. */
+  async #updateRows(
+    directory: DirectoryRow,
+    query: WindowQuery,
+    isChanging: boolean,
+  ): Promise<KeyRange> {
+    const { bucket, prefix } = directory;
+    const update = (names: readonly string[]) => this.#updateNames(directory, names);
+    const covered = await this.#followed.catchUp(directory, update);
+    const current = covered && findCovered(covered, query.from);
+    if (current !== undefined) return current;
+    const window = await readWindow(this.#context.tree, directory, query);
+    const isLarge = window.range !== ALL_KEYS ||
+      window.keys.size + window.folders.length >= FOLLOWED_ENTRIES_MIN;
+    await this.#removeMissing(bucket, prefix, "/", window);
+    await this.#addFound(bucket, window, query.signal);
+    if (covered !== undefined) addRange(covered, window.range);
+    else if (isLarge && isChanging) await this.#followed.follow(directory);
     return window.range;
+  }
+
+  async #updateNames(directory: DirectoryRow, names: readonly string[]): Promise<void> {
+    const { tree } = this.#context;
+    for (const batch of tree.disks.split(directory.bucket, names)) {
+      const entries = await readNames(tree, directory, batch);
+      await this.#removeRows(directory.bucket, entries.absent);
+      await this.#addFound(directory.bucket, entries, undefined);
+      if (batch.length < names.length) await yieldToEventLoop();
+    }
+  }
+
+  #doubt(bucket: string, key: string): void {
+    if (!this.#context.tree.places.folders.has(bucket)) return;
+    for (const path of [keyToPath(key), keyToAliasPath(key)]) this.#followed.doubt(bucket, path);
   }
 
   /**
@@ -286,12 +337,16 @@ export class DirectoryScan {
     for (const page of foldPages({ scan }, { prefix, delimiter, limit: RESCAN_BATCH }, key)) {
       const rows = page.entries.flatMap((entry) => entry.kind === "row" ? entry.row : []);
       const missing = rows.filter((row) => !window.keys.delete(row.key));
-      for (const keys of this.#context.tree.disks.split(bucket, missing.map(({ key }) => key))) {
-        await this.#reconciler.transact(bucket, keys, (change) => {
-          for (const key of keys) this.#removeRow(change, bucket, key);
-        });
-      }
+      await this.#removeRows(bucket, missing.map(({ key }) => key));
       if (page.isTruncated) await yieldToEventLoop();
+    }
+  }
+
+  async #removeRows(bucket: string, missing: readonly string[]): Promise<void> {
+    for (const keys of this.#context.tree.disks.split(bucket, missing)) {
+      await this.#reconciler.transact(bucket, keys, (change) => {
+        for (const key of keys) this.#removeRow(change, bucket, key);
+      });
     }
   }
 
@@ -304,11 +359,12 @@ export class DirectoryScan {
 
   async #addFound(
     bucket: string,
-    { keys, folders }: DirectoryWindow,
+    { keys, folders, foreign }: FoundEntries,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const { tree, folders: buckets } = this.#context;
-    const add = async (keys: readonly string[], found: DirectoryWindow["folders"]) => {
+    for (const path of foreign) this.#followed.doubt(bucket, path);
+    const add = async (keys: readonly string[], found: FoundEntries["folders"]) => {
       signal?.throwIfAborted();
       await this.#reconciler.transact(bucket, keys, (change) => {
         buckets.require(bucket);
@@ -323,9 +379,10 @@ export class DirectoryScan {
 
   #addRow(change: CatalogChange, bucket: string, key: string): void {
     const { journal, tree } = this.#context;
-    const isKnown = journal.findPendingAction(change, bucket, key) !== undefined ||
-      change.findObject(bucket, key) !== undefined;
-    const found = isKnown ? undefined : tree.findRecorded(bucket, key, undefined);
+    if (change.findObject(bucket, key) !== undefined) return;
+    // The file may yet win against its pending deletion.
+    if (journal.findPendingAction(change, bucket, key)) return this.#doubt(bucket, key);
+    const found = tree.findRecorded(bucket, key, undefined);
     if (found === undefined) return;
     this.#reconciler.noteFound(change, bucket, key, found.stat);
     this.filesAdded++;
@@ -345,7 +402,10 @@ export class DirectoryScan {
         (isStillMissing && isWithin(directory.path, path)) || isMissing(path);
       const gone = askEach(rows, (row) => isGone(row) ? [row] : []).flat();
       return catalog.transact((change) => {
-        for (const row of gone) change.deleteDirectory(bucket, row.prefix);
+        for (const row of gone) {
+          change.deleteDirectory(bucket, row.prefix);
+          this.#followed.forget(row);
+        }
         return gone.length;
       });
     };

@@ -10,6 +10,20 @@ export interface KeyRange {
 
 export const ALL_KEYS: KeyRange = { from: "", to: undefined };
 
+const RANGES_MAX = 1000;
+
+/** Adds a range to a set, which forgets an earlier one if it has too many. */
+export function addRange(ranges: KeyRange[], range: KeyRange): void {
+  if (ranges.push(range) > RANGES_MAX) ranges.splice(1, 1);
+}
+
+/** Returns the keys from `from` up to the next gap, or undefined if `from` itself is in a gap. */
+export function findCovered(ranges: readonly KeyRange[], from: string): KeyRange | undefined {
+  if (findGap(ranges, "") === undefined) return ALL_KEYS;
+  const to = findGap(ranges, from);
+  return to === from ? undefined : { from, to };
+}
+
 /** Returns the least key from `from` onwards that is in none of the ranges, if there is one. */
 export function findGap(ranges: readonly KeyRange[], from: string): string | undefined {
   let gap = from;
