@@ -14,8 +14,10 @@
 import type { Digest } from "./digest.ts";
 import { encodeModule, getLocal, i32, PAGE_BYTES, setLocal, v128, whileLoop } from "./wasm_code.ts";
 
-/** The smallest chunk for which folding is faster than hash-wasm alone. */
-const CHUNK_BYTES_MIN = 32 * 1024;
+/** The shortest input for which folding is faster than hash-wasm alone. */
+const INPUT_BYTES_MIN = 32 * 1024;
+/** The shortest chunk with which folding begins. Over TLS, no chunk exceeds 16 KiB. */
+const CHUNK_BYTES_MIN = 8 * 1024;
 /** The amount folded per step, chosen to fit in the L1 cache. */
 const PIECE_BYTES = 16 * 1024;
 const VECTOR_BYTES = 16;
@@ -36,10 +38,11 @@ export function foldCrc(open: () => Digest, distances: readonly number[]): () =>
 class FoldedDigest implements Digest {
   readonly #open: () => Digest;
   readonly #getFolder: () => CrcFolder;
-  /** The digest of the input before the first long chunk. */
+  /** The digest of the input before folding began. */
   readonly #start: Digest;
+  #size = 0;
   #registerBytes = 0;
-  /** The latest result of `fold`, or undefined until the first long chunk. */
+  /** The latest result of `fold`, or undefined until folding begins. */
   #folded: Uint8Array | undefined;
 
   constructor(open: () => Digest, getFolder: () => CrcFolder) {
@@ -49,9 +52,11 @@ class FoldedDigest implements Digest {
   }
 
   update(chunk: Uint8Array): void {
+    this.#size += chunk.length;
     if (this.#folded !== undefined) this.#folded = this.#getFolder().fold(this.#folded, chunk);
-    else if (chunk.length < CHUNK_BYTES_MIN) this.#start.update(chunk);
-    else {
+    else if (chunk.length < CHUNK_BYTES_MIN || this.#size < INPUT_BYTES_MIN) {
+      this.#start.update(chunk);
+    } else {
       // XORing the CRC register into the next bytes is equivalent to resuming from that register.
       const register = Uint8Array.fromBase64(this.#start.base64()).reverse().map(invert);
       const first = register.map((byte, index) => byte ^ (chunk[index] ?? 0));

@@ -87,7 +87,7 @@ for (const algorithm of CRCS) {
       for (const size of sizes) {
         const chunk = patternBytes(size, size);
         long.update(chunk);
-        for (let at = 0; at < size; at += 10_000) short.update(chunk.subarray(at, at + 10_000));
+        for (let at = 0; at < size; at += 5000) short.update(chunk.subarray(at, at + 5000));
       }
       assertEquals(long.base64(), short.base64());
     }));
