@@ -6,6 +6,7 @@
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { EntryFeed } from "../../base/disk/entry_feed.ts";
 import { isLocalFileSystem } from "../../base/disk/file_system_types.ts";
+import { unlessUnavailable } from "../../base/disk/files.ts";
 import { look } from "../../base/disk/lookups.ts";
 import { nameOf, parentOf } from "../../base/disk/paths.ts";
 import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
@@ -52,7 +53,7 @@ export class FollowedDirectories implements Disposable {
     const { bucket, path } = directory;
     if (!this.#tree.places.folders.has(bucket) || isPortablePath(path)) return;
     const absolute = this.#tree.absolute(bucket, path);
-    const isLocal = await look(() => isLocalFileSystem(absolute));
+    const isLocal = await look(() => unlessUnavailable(() => isLocalFileSystem(absolute)));
     if (!isLocal || this.#isClosed || this.has(directory) || !this.#makeRoom()) return;
     const feed = EntryFeed.open(absolute);
     if (feed === undefined) return;
