@@ -1,9 +1,10 @@
 /**
- * Generates the manual's pages on metrics, problems, limits and MinIO's settings:
- * `deno run -A scripts/reference_pages.ts`.
+ * Generates the manual's pages on metrics, problems, limits and MinIO's settings, and its table of
+ * `.index`: `deno run -A scripts/reference_pages.ts`.
  */
 
 import { fileURLToPath } from "node:url";
+import { STATE_TOPICS, type StateRow } from "../src/base/disk/state_names.ts";
 import { LIMITS } from "../src/base/limits.ts";
 import { type KindRow, PROBLEM_TOPICS } from "../src/base/problem_kinds.ts";
 import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
@@ -116,6 +117,7 @@ export function describeReferences(): Readonly<Record<string, string>> {
     "problems.md": describeProblems(),
     "limits.md": describeLimits(),
     "minio_settings.md": describeMinioSettings(),
+    "formats.md": withStateTables(Deno.readTextFileSync(new URL("formats.md", MANUAL))),
   };
 }
 
@@ -183,6 +185,23 @@ function describeMinioSettings(): string {
       "feature is switched off with `…_ENABLE=off`. Any other `MINIO_*` variable causes a warning.",
     sections,
   );
+}
+
+/** Replaces what is between the notice and the next section of a page that is otherwise written. */
+function withStateTables(text: string): string {
+  const sections = Object.entries(STATE_TOPICS).map(([heading, names]) => {
+    const rows = Object.entries<StateRow>(names).map(([name, row]) => {
+      const flags = [row.isSynced, row.isInBackup].map((isSet) => isSet ? "yes" : "no");
+      return [`\`${name}\``, row.content, ...flags, row.loss];
+    });
+    return `#${
+      section(heading, ["Name", "Content", "Synced", "In a backup", "If it is lost"], rows)
+    }`;
+  });
+  const [before, after = ""] = text.split(NOTICE);
+  const end = after.indexOf("\n## ");
+  if (end < 0) throw new Error(`formats.md needs ${NOTICE} before one of its sections`);
+  return `${before}${[NOTICE, ...sections].join("\n\n")}\n${after.slice(end)}`;
 }
 
 function page(title: string, introduction: string, sections: readonly string[]): string {

@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import { diskFiles, type Files, unlessUnreadable } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
-import { readJsonFile, replaceFile } from "../base/disk/small_files.ts";
+import { type StateFile, stateFile } from "../base/disk/state_file.ts";
 import type { ObjectInfo } from "./object_store.ts";
 
 export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints
@@ -66,6 +66,7 @@ export interface DamagedObjectsOptions {
 export class DamagedObjects {
   /** The buffer to pass to workers. */
   readonly memory: SharedArrayBuffer;
+  readonly #dataDir: string;
   readonly #folder: string;
   readonly #files: Files;
   readonly #shared: Int32Array;
@@ -77,6 +78,7 @@ export class DamagedObjects {
 
   constructor(dataDir: string, { memory, files = diskFiles }: DamagedObjectsOptions = {}) {
     this.memory = memory ?? new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
+    this.#dataDir = dataDir;
     this.#folder = `${dataDir}/.index`;
     this.#files = files;
     this.#shared = new Int32Array(this.memory);
@@ -135,7 +137,7 @@ export class DamagedObjects {
 
   remove(object: ObjectIdentity): void {
     const id = identify(object);
-    if (!this.#unsaved.delete(id)) diskFiles.remove(this.#pathOf(id));
+    if (!this.#unsaved.delete(id)) this.#fileOf(id).remove();
     this.#entries.delete(id);
     this.#publish();
   }
@@ -173,17 +175,16 @@ export class DamagedObjects {
 
   /** Returns undefined for a marker that was just removed or is itself damaged. */
   #read(id: string): DamagedObject | undefined {
-    const entry = unlessUnreadable(() => readJsonFile<DamagedObject>(this.#pathOf(id)));
+    const entry = unlessUnreadable(() => this.#fileOf(id).find());
     return entry && identify(entry) === id ? entry : undefined;
   }
 
   #save(id: string, entry: DamagedObject): void {
-    const text = `${JSON.stringify(entry)}\n`;
-    replaceFile(this.#files, this.#pathOf(id), text, { isUnsynced: true });
+    this.#fileOf(id, this.#files).saveText(`${JSON.stringify(entry)}\n`);
   }
 
-  #pathOf(id: string): string {
-    return `${this.#folder}/damaged-${id}`;
+  #fileOf(id: string, files = diskFiles): StateFile<DamagedObject> {
+    return stateFile(files, this.#dataDir, "damaged-ID", id);
   }
 }
 

@@ -129,7 +129,7 @@ export const FSYNCS: readonly Break[] = [
   {
     name: "the mark of a backup is not synced",
     file: "cli/commands/backup_directory.ts",
-    change: ["await diskFiles.sync(each)", ""],
+    change: ["await diskFiles.sync(target);", ""],
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
   },
   {
@@ -284,8 +284,8 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "the removal of a mirror's complete time is not synced",
-    file: "copies/replication/mirror/complete_times.ts",
-    change: ["await files.sync(`${path}/.index`)", ""],
+    file: "base/disk/state_file.ts",
+    change: ["this.#files.sync(dirname(this.path))", ""],
     caughtBy: [
       "faults/durability/state_files.test.ts",
       "the time at which a mirror was complete is durable",
@@ -293,8 +293,8 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "the mark of an incomplete mirror is not synced",
-    file: "copies/replication/mirror/incomplete_buckets.ts",
-    change: ["await files.sync(`${path}/.index`)", ""],
+    file: "base/disk/state_file.ts",
+    change: ["this.#files.sync(dirname(this.path))", ""],
     caughtBy: [
       "faults/durability/state_files.test.ts",
       "the mark of an incomplete mirror is durable",
@@ -320,8 +320,8 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "the end of a mirror is not synced",
-    file: "copies/replication/mirror/mirror_identity.ts",
-    change: ["await diskFiles.sync(`${path}/.index`)", ""],
+    file: "base/disk/state_file.ts",
+    change: ["this.#files.sync(dirname(this.path))", ""],
     caughtBy: [
       "faults/durability/state_files.test.ts",
       "the creation and the end of a mirror are durable",
@@ -443,8 +443,8 @@ export const FSYNCS: readonly Break[] = [
   },
   {
     name: "the end of an import is not synced",
-    file: "server/deployments/unfinished_imports.ts",
-    change: ["await diskFiles.sync(folder);", ""],
+    file: "base/disk/state_file.ts",
+    change: ["this.#files.sync(dirname(this.path))", ""],
     caughtBy: [
       "faults/durability/state_files.test.ts",
       "the list of unfinished imports is durable",

@@ -6,37 +6,32 @@
 import { shell } from "../shell.ts";
 import { StartError } from "../start_error.ts";
 import type { Files } from "./files.ts";
+import { statePath } from "./state_names.ts";
 import { areNested } from "./paths.ts";
 import { readSmallFile } from "./small_files.ts";
-
-/** These paths are relative to the data directory. */
-const CATALOG = ".index/catalog.db";
-const CLUSTER = ".index/cluster.db";
-const DATABASE_ID = ".index/database_id";
-const SERVER_USER = ".index/server_user";
 
 /** The byte of SQLite's file header that is 2 in WAL mode, and otherwise 1. */
 const WRITE_VERSION_OFFSET = 18;
 
 export function catalogPath(dataDir: string): string {
-  return `${dataDir}/${CATALOG}`;
+  return statePath(dataDir, "catalog.db");
 }
 
 /** Returns the path of a backup's empty file that belongs to the user of the original server. */
 export function serverUserPath(backup: string): string {
-  return `${backup}/${SERVER_USER}`;
+  return statePath(backup, "server_user");
 }
 
 /** Returns the path of the database that holds a cluster node's records. */
 export function clusterPath(dataDir: string): string {
-  return `${dataDir}/${CLUSTER}`;
+  return statePath(dataDir, "cluster.db");
 }
 
 /**
  * Returns the path of the file that identifies the PostgreSQL database indexing this node's blocks.
  */
 export function databaseIdPath(dataDir: string): string {
-  return `${dataDir}/${DATABASE_ID}`;
+  return statePath(dataDir, "database_id");
 }
 
 /**
@@ -46,16 +41,17 @@ export function databaseIdPath(dataDir: string): string {
 function refuseDatabases(dataDir: string, files: Files): void {
   if (files.stat(databaseIdPath(dataDir)) === undefined) return;
   throw new Error(
-    `the data directory ${dataDir} belongs to a server with --index (it has ${DATABASE_ID}): start it with --distributed and the same --index`,
+    `the data directory ${dataDir} belongs to a server with --index (it has .index/database_id): start it with --distributed and the same --index`,
   );
 }
 
 /** Throws if the data directory belongs to a server without `--index`. */
 export function requireDatabaseNode(dataDir: string, files: Files): void {
-  const found = [CATALOG, CLUSTER].find((path) => files.stat(`${dataDir}/${path}`) !== undefined);
+  const found = (["catalog.db", "cluster.db"] as const)
+    .find((name) => files.stat(statePath(dataDir, name)) !== undefined);
   if (found === undefined) return;
   throw new Error(
-    `the data directory ${dataDir} belongs to a zs3 without --index (it has ${found}): copy its objects into a new data directory with ` +
+    `the data directory ${dataDir} belongs to a zs3 without --index (it has .index/${found}): copy its objects into a new data directory with ` +
       shell`zs3 import --from=${dataDir} --data-dir=NEW --distributed --index=URL`,
   );
 }
@@ -65,7 +61,7 @@ export function requireStandalone(dataDir: string, files: Files): void {
   refuseDatabases(dataDir, files);
   if (files.stat(clusterPath(dataDir)) === undefined) return;
   throw new Error(
-    `the data directory ${dataDir} belongs to a cluster node (it has ${CLUSTER}): start it with --distributed`,
+    `the data directory ${dataDir} belongs to a cluster node (it has .index/cluster.db): start it with --distributed`,
   );
 }
 
@@ -75,7 +71,7 @@ export function requireClusterNode(dataDir: string, files: Files): void {
   if (files.stat(clusterPath(dataDir)) !== undefined) return;
   if (files.stat(catalogPath(dataDir)) === undefined) return;
   throw new Error(
-    `the data directory ${dataDir} belongs to a standalone zs3 (it has ${CATALOG}): copy its objects into a new data directory with ` +
+    `the data directory ${dataDir} belongs to a standalone zs3 (it has .index/catalog.db): copy its objects into a new data directory with ` +
       shell`zs3 import --from=${dataDir} --data-dir=NEW`,
   );
 }
@@ -92,7 +88,7 @@ export class DataDirInUse extends Error {
  * process holds the lock. The holder of the lock never opens a database with a stale log.
  */
 export function lockDataDir(dataDir: string, files: Files): Disposable {
-  const path = `${dataDir}/.index/lock`;
+  const path = statePath(dataDir, "lock");
   const lock = files.lock(path);
   if (lock === undefined) {
     throw new DataDirInUse(`the data directory ${dataDir} is in use by another zs3 process`);
@@ -116,7 +112,7 @@ export function lockDataDir(dataDir: string, files: Files): Disposable {
 export function leaveEmptyLogs(dataDir: string, files: Files): void {
   try {
     for (const { name } of files.readDirectorySync(`${dataDir}/.index`)) {
-      const log = `${dataDir}/.index/${name}-wal`;
+      const log = statePath(dataDir, "FILE-wal", name);
       // A reader may still use the real log.
       if (name.endsWith(".db") && files.stat(log) === undefined) files.create(log, 0o600).close();
     }
@@ -151,7 +147,7 @@ export function listWithStaleLog(dataDir: string, files: Files): string[] {
  */
 export function isDataDirLocked(dataDir: string): boolean {
   try {
-    using file = Deno.openSync(`${dataDir}/.index/lock`, { read: true });
+    using file = Deno.openSync(statePath(dataDir, "lock"), { read: true });
     if (!file.tryLockSync(false)) return true;
     file.unlockSync();
     return false;

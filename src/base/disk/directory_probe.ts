@@ -2,6 +2,7 @@
 
 import { systemReason } from "../start_error.ts";
 import { type Files, isDiskFull } from "./files.ts";
+import { statePath } from "./state_names.ts";
 import { modifyDirectory } from "./folder_syncs.ts";
 import { DISK_FULL } from "./outages.ts";
 import { DiskStalled } from "./disk_channel.ts";
@@ -49,7 +50,7 @@ export class DirectoryProbe {
     const files = this.#files;
     try {
       // This fails on a file system that has become read-only, and writes nothing on any other.
-      files.open(`${this.#dataDir}/.index/lock`, true)?.close();
+      files.open(statePath(this.#dataDir, "lock"), true)?.close();
       const stat = files.stat(path);
       return stat && JSON.stringify([stat.kind, stat.dev, stat.ino, files.findAccess(path)]);
     } catch {

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { type Files, isMissing, type OpenFile } from "./files.ts";
 import { callsFor } from "./disk.ts";
 
-const FILE_BYTES_MAX = 64 * 1024;
+export const SMALL_FILE_BYTES = 64 * 1024;
 
 interface ReplaceOptions {
   /** Whether only the server's user may read the file. */
@@ -18,7 +18,7 @@ interface ReplaceOptions {
 export function readSmallFile(
   files: Files,
   path: string,
-  bytesMax = FILE_BYTES_MAX,
+  bytesMax = SMALL_FILE_BYTES,
 ): Buffer | undefined {
   using file = files.open(path);
   if (file === undefined) return undefined;

@@ -16,7 +16,8 @@ import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 import { moveKept } from "../../standalone/maintenance/kept_folder.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
-import { readJsonFile } from "../../base/disk/small_files.ts";
+import { type StateFile, stateFile } from "../../base/disk/state_file.ts";
+import { type StateName, statePath } from "../../base/disk/state_names.ts";
 
 /**
  * The marker file of a backup. It records the source, and the size and mtime of the database, which
@@ -26,10 +27,9 @@ interface Mark {
   readonly format: 1;
   readonly of: string;
   readonly made: string;
-  readonly database: { readonly name: string; readonly size: number; readonly mtimeMs: number };
+  readonly database: { readonly name: StateName; readonly size: number; readonly mtimeMs: number };
 }
 
-const MARK = ".index/backup.json";
 const UNFINISHED = ".zs3-unfinished-backup";
 const LOCK_ATTEMPTS_MAX = 5;
 
@@ -83,13 +83,13 @@ export async function createStaging(target: string): Promise<void> {
 export async function finishBackup(
   { path, target, previous }: BackupDirectory,
   dataDir: string,
-  databaseName: string,
+  databaseName: StateName,
 ): Promise<void> {
   const database = await stateOf(target, databaseName);
   const mark: Mark = { format: 1, of: dataDir, made: new Date().toISOString(), database };
-  await Deno.writeTextFile(`${target}/${MARK}`, `${JSON.stringify(mark, undefined, 2)}\n`);
+  await markFile(target).saveText(`${JSON.stringify(mark, undefined, 2)}\n`);
   await Deno.remove(`${target}/${UNFINISHED}`);
-  for (const each of [`${target}/${MARK}`, `${target}/.index`, target]) await diskFiles.sync(each);
+  await diskFiles.sync(target);
   if (previous !== undefined) await Deno.rename(path, oldOf(path));
   await Deno.rename(target, path);
   await diskFiles.sync(dirname(path));
@@ -176,7 +176,7 @@ export async function isUnusedBackup(path: string): Promise<boolean> {
   // Copying a backup may truncate its mtime to whole seconds.
   const isSameTime = now?.mtimeMs === mtimeMs ||
     now?.mtimeMs === Math.floor(mtimeMs / 1000) * 1000;
-  return now?.size === size && isSameTime && !await exists(`${path}/.index/${name}-wal`);
+  return now?.size === size && isSameTime && !await exists(statePath(path, "FILE-wal", name));
 }
 
 /** Removes a failed or replaced backup. Its marker goes last, so that the next run can continue. */
@@ -191,7 +191,7 @@ export async function removeUnfinished(partial: string): Promise<void> {
   if ((await Deno.lstat(partial)).isSymlink) return await Deno.remove(partial);
   if (readMark(partial)) {
     // A full disk may refuse even a rename, and only this removal makes room.
-    await Deno.rename(`${partial}/${MARK}`, `${partial}/${UNFINISHED}`)
+    await Deno.rename(markFile(partial).path, `${partial}/${UNFINISHED}`)
       .catch((error) => isDiskFull(error) || Promise.reject(error));
   }
   for (const { name } of await Array.fromAsync(Deno.readDir(partial))) {
@@ -200,13 +200,17 @@ export async function removeUnfinished(partial: string): Promise<void> {
   await Deno.remove(partial, { recursive: true });
 }
 
+function markFile(path: string): StateFile<Mark> {
+  return stateFile(diskFiles, path, "backup.json");
+}
+
 function readMark(path: string): Mark | undefined {
-  const mark = readJsonFile<Mark>(`${path}/${MARK}`);
+  const mark = markFile(path).find();
   return mark?.format === 1 ? mark : undefined;
 }
 
-async function stateOf(path: string, name: string): Promise<Mark["database"]> {
-  const { size, mtime } = await Deno.stat(`${path}/.index/${name}`);
+async function stateOf(path: string, name: StateName): Promise<Mark["database"]> {
+  const { size, mtime } = await Deno.stat(statePath(path, name));
   return { name, size, mtimeMs: mtime?.getTime() ?? 0 };
 }
 

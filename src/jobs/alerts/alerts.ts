@@ -19,6 +19,7 @@ import {
   trackProblems,
   withoutOldIds,
 } from "./problem_tracker.ts";
+import { statePath } from "../../base/disk/state_names.ts";
 
 export const ALERT_CHECK_MS = 30_000;
 export const HEARTBEAT_MS = 120_000;
@@ -74,7 +75,7 @@ export class Alerts implements AsyncDisposable {
   constructor(options: AlertsOptions) {
     this.#options = options;
     this.#background = storeBackground(options.timers, options.log);
-    this.#file = new CheckStateFile(`${options.dataDir}/.index/alerts.json`);
+    this.#file = new CheckStateFile(statePath(options.dataDir, "alerts.json"), "alerts.json");
     const { own = [], shared = [], waiting = [] } = this.#file.find() ?? {};
     this.#state = {
       format: CHECK_FORMAT,

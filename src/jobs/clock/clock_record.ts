@@ -3,7 +3,7 @@
 import { dirname } from "node:path";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { overwriteFile, readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { StateFile } from "../../base/disk/state_file.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import type { ClockSequence, Span } from "./clock_sequence.ts";
 import type { MisdatedLocks } from "./misdated_locks.ts";
@@ -30,7 +30,7 @@ export function newRecord(nowMs: number): ClockRecord {
 
 /** Fails closed: a damaged or unreadable file may have called any earlier date wrong. */
 export function loadRecord(path: string, nowMs: number): ClockRecord {
-  const stored = unlessThrown(Error, () => readJsonFile<ClockRecord | null>(path));
+  const stored = unlessThrown(Error, () => fileAt(path).find());
   if (stored && isSound(stored)) return stored;
   const savedMs = unlessThrown(Error, () => diskFiles.stat(path)?.mtimeMs ?? "missing");
   if (savedMs === "missing") return newRecord(nowMs);
@@ -49,14 +49,18 @@ export async function saveRecord(
   record: ClockRecord,
   hasNewDates: boolean,
 ): Promise<void> {
-  const text = JSON.stringify(record);
+  const file = fileAt(path);
   try {
     diskFiles.makeDirectory(dirname(path), PRIVATE_FOLDER);
-    await replaceFile(diskFiles, path, text);
+    await file.save(record);
   } catch (error) {
-    if (!hasNewDates && diskFiles.stat(path) === undefined) throw error;
-    await overwriteFile(diskFiles, path, text);
+    if (!hasNewDates && !file.exists()) throw error;
+    await file.overwrite(record);
   }
+}
+
+function fileAt(path: string): StateFile<ClockRecord | null> {
+  return new StateFile(diskFiles, path, "clock.json");
 }
 
 function isSound({ sequence, dates, unsearched, locks }: ClockRecord): boolean {

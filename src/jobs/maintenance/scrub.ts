@@ -15,6 +15,7 @@ import type { CheckPoint, CheckProblem, CheckWatch } from "./check.ts";
 import { CHECK_FORMAT, CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "./check_state.ts";
 import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
 import { admits, type DailyWindow, isOpen, lastOpeningMs, nextOpeningMs } from "../daily_window.ts";
+import { statePath } from "../../base/disk/state_names.ts";
 
 const SCRUB_RETRY_MS = 60_000; // the wait before a failed pass resumes
 const CLOCK_WAIT_MS = 3_600_000; // the time after a start within which a late clock is usually set
@@ -73,7 +74,7 @@ export class Scrub {
   constructor(options: ScrubOptions) {
     this.#options = options;
     this.#openedMs = options.timers.elapsed();
-    this.#file = new CheckStateFile(`${options.dataDir}/.index/scrub.json`);
+    this.#file = new CheckStateFile(statePath(options.dataDir, "scrub.json"), "scrub.json");
     this.#state = this.#file.find() ?? { format: CHECK_FORMAT };
     const { running } = this.#state;
     // Without an account it is unknown what the pass has verified, so the pass starts over.

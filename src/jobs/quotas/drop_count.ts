@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import type { Timers } from "../../base/async/timers.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { overwriteFile, readJsonFile } from "../../base/disk/small_files.ts";
+import { StateFile } from "../../base/disk/state_file.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 
@@ -46,6 +46,7 @@ export interface DropCountOptions {
 
 export class DropCount {
   readonly #options: DropCountOptions;
+  readonly #file: StateFile<Drops & { readonly leftMs?: number }>;
   #drops: Drops;
   /** The value in the file. It is undefined if there is no file yet. */
   #saved: Drops | undefined;
@@ -57,7 +58,8 @@ export class DropCount {
 
   constructor(options: DropCountOptions) {
     const { dropsPath, timers } = this.#options = options;
-    const stored = readJsonFile<Drops & { readonly leftMs?: number }>(dropsPath);
+    this.#file = new StateFile(diskFiles, dropsPath, "reads/BUCKET@dropped.json");
+    const stored = this.#file.find();
     const { leftMs, ...drops } = stored ?? { objects: 0, bytes: 0 };
     this.#drops = drops;
     this.#saved = stored && drops;
@@ -117,7 +119,7 @@ export class DropCount {
     if (drops === this.#saved && !isStale) return;
     try {
       diskFiles.makeDirectory(dirname(dropsPath), PRIVATE_FOLDER);
-      await overwriteFile(diskFiles, dropsPath, JSON.stringify({ ...drops, leftMs }), FILE_BYTES);
+      await this.#file.overwrite({ ...drops, leftMs }, FILE_BYTES);
       this.#saved = drops;
       this.#savedLeftMs = leftMs;
       this.#isFailing = false;

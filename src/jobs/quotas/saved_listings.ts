@@ -7,7 +7,7 @@
 import type { Timers } from "../../base/async/timers.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { StateFile } from "../../base/disk/state_file.ts";
 
 const FILE_NAME = "@listings.json"; // No bucket name contains an at sign.
 const TOOK_MS_MIN = 1_000; // A quicker listing is repeated.
@@ -27,19 +27,22 @@ type Entries = (readonly [bucket: string, listing: Listing])[];
 export function saveListings(folder: string, timers: Timers, all: Entries): void {
   const entries = all.filter(([, { tookMs }]) => tookMs >= TOOK_MS_MIN);
   if (entries.length === 0) return;
-  const text = JSON.stringify({ nowMs: timers.now(), elapsedMs: timers.elapsed(), entries });
   diskFiles.makeDirectory(folder, PRIVATE_FOLDER);
-  replaceFile(diskFiles, `${folder}/${FILE_NAME}`, text, { isUnsynced: true });
+  fileIn(folder).save({ nowMs: timers.now(), elapsedMs: timers.elapsed(), entries });
 }
 
 /** Reads the saved listings and removes their file, so that they do not apply after a crash. */
 export function takeListings(folder: string, timers: Timers): Map<string, Listing> {
-  const path = `${folder}/${FILE_NAME}`;
-  const saved = readJsonFile<{ nowMs: number; elapsedMs: number; entries: Entries }>(path);
+  const file = fileIn(folder);
+  const saved = file.find();
   if (saved === undefined) return new Map();
-  diskFiles.remove(path);
+  file.remove();
   const absenceMs = timers.now() - saved.nowMs;
   const entries = absenceMs >= 0 && absenceMs <= ABSENCE_MS_MAX ? saved.entries : [];
   const shiftMs = timers.elapsed() - saved.elapsedMs - absenceMs;
   return new Map(entries.map(([name, one]) => [name, { ...one, endedMs: one.endedMs + shiftMs }]));
+}
+
+function fileIn(folder: string): StateFile<{ nowMs: number; elapsedMs: number; entries: Entries }> {
+  return new StateFile(diskFiles, `${folder}/${FILE_NAME}`, "reads/@listings.json");
 }

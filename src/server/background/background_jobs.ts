@@ -26,6 +26,7 @@ import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import { LazyReplication } from "../../copies/replication/lazy_replication.ts";
 import { windowFor } from "../../jobs/daily_window.ts";
+import { statePath } from "../../base/disk/state_names.ts";
 
 const LIFECYCLE_INTERVAL_MS_MAX = 3_600_000;
 const WINDOW_POLL_MS = 60_000; // how soon a job notices that the maintenance window has opened
@@ -96,7 +97,7 @@ export async function openJobs(
   );
   const copies = { open: (bucket: string) => replication.checkCopies(bucket) };
   const openAges = clockWatch && ((bucket: string) => clockWatch.openAges(bucket, replication));
-  const folder = `${config.dataDir}/.index/reads`;
+  const folder = statePath(config.dataDir, "reads");
   const quotas = opened.use(
     new Quotas({
       ...common,

@@ -9,6 +9,7 @@ import { findMisdatedLocks } from "../../jobs/clock/misdated_locks.ts";
 import { ServerClock } from "../../jobs/clock/server_clock.ts";
 import type { Pass } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
+import { statePath } from "../../base/disk/state_names.ts";
 
 export const CLOCK_INTERVAL_MS = 5_000;
 /** The interval for finding out whether any bucket has changed. */
@@ -25,7 +26,7 @@ export class ClockWatch implements AsyncDisposable {
 
   constructor(store: Store<unknown>, dataDir: string) {
     this.#store = store;
-    const path = `${dataDir}/.index/clock.json`;
+    const path = statePath(dataDir, "clock.json");
     this.clock = new ServerClock({ timers: systemTimers, path, readUptimeMs });
   }
 

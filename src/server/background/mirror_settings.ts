@@ -4,7 +4,7 @@ import { areNested } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
-import { servedPath } from "../../copies/replication/mirror/mirror_identity.ts";
+import { servedFile } from "../../copies/replication/mirror/mirror_identity.ts";
 import type { ReplicationOptions } from "../../copies/replication/replication.ts";
 import { isMemoryTight } from "../../base/memory.ts";
 import { findLocalPath, NO_MIRRORS } from "../../store/rules/replication_targets.ts";
@@ -55,7 +55,7 @@ async function findFormerMirrors(
   for (const path of mirrors) {
     const real = await queryRealPath(path);
     if (!own.some((other) => areNested(other, real))) continue;
-    if (await queryStat(servedPath(path)) === undefined) {
+    if (await queryStat(servedFile(path).path) === undefined) {
       throw new StartError(
         `the mirror ${path} overlaps the data directory or a bucket: change --replicate`,
       );

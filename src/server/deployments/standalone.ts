@@ -40,10 +40,9 @@ import {
 import {
   endMirror,
   MIRROR_TARGETS_KEY,
-  servedPath,
+  servedFile,
   statMark,
 } from "../../copies/replication/mirror/mirror_identity.ts";
-import { replaceFile } from "../../base/disk/small_files.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { locateFolders } from "../../standalone/files/locate_folders.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
@@ -268,7 +267,7 @@ function readChecksOf(
 /** Recognizes a mirror's backup that no server has used, by a record that only mirrors receive. */
 function isBackupOfMirror(dataDir: string): boolean {
   const record = diskFiles.stat(`${dataDir}/${SYSTEM_BUCKET}/${MIRROR_TARGETS_KEY}`);
-  return record !== undefined && diskFiles.stat(servedPath(dataDir)) === undefined;
+  return record !== undefined && !servedFile(dataDir).exists();
 }
 
 /**
@@ -293,7 +292,7 @@ async function takeMirror(store: FileStore, dataDir: string, log: Log): Promise<
 
 async function markAsServed(backup: string): Promise<void> {
   try {
-    await replaceFile(diskFiles, servedPath(backup), "{}\n");
+    await servedFile(backup).saveText("{}\n");
   } catch (error) {
     if (!isDiskFull(error)) throw error; // The next start then renews the times again.
   }

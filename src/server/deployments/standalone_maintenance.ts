@@ -6,7 +6,7 @@ import { openDatabase } from "../../base/disk/database.ts";
 import { rebuildDatabase } from "../../base/disk/database_rebuild.ts";
 import { succeeds } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { replaceFile } from "../../base/disk/small_files.ts";
+import { stateFile } from "../../base/disk/state_file.ts";
 import type { Log } from "../../base/log.ts";
 import { explainFailure } from "../../standalone/catalog/catalog.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
@@ -16,7 +16,6 @@ import {
   type FileTreeOptions,
   openFileTree,
 } from "../../standalone/files/file_tree.ts";
-import { foldersPath } from "../../standalone/files/bucket_places.ts";
 import { SumStore } from "../../standalone/files/sums/sum_store.ts";
 import { sumsPath, SumTable } from "../../standalone/files/sums/sum_table.ts";
 import type { BackupSides } from "../../standalone/maintenance/backup_context.ts";
@@ -85,7 +84,7 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
   await copyKeys(source, target);
   markServerUser(source, target);
   // If the backup is copied over a data directory, this replaces the list of its served folders.
-  await replaceFile(diskFiles, foldersPath(target), "{}\n");
+  await stateFile(diskFiles, target, "folders.json").saveText("{}\n");
   await diskFiles.sync(path);
   return summary;
 }

@@ -1,8 +1,8 @@
 /** Records the imports and restores that have begun to write to a store, and have not ended. */
 
 import { diskFiles } from "../../base/disk/files.ts";
-import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { stateFile } from "../../base/disk/state_file.ts";
 import type { Log } from "../../base/log.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -16,13 +16,14 @@ export interface UnfinishedImports {
 }
 
 export function unfinishedImportsOf(dataDir: string): UnfinishedImports {
-  const folder = `${resolveAbsolute(dataDir)}/.index`;
-  const path = `${folder}/unfinished_imports.json`;
-  const list = (): string[] => readJsonFile<string[]>(path) ?? [];
+  const file = stateFile<readonly string[]>(
+    diskFiles,
+    resolveAbsolute(dataDir),
+    "unfinished_imports.json",
+  );
+  const list = (): readonly string[] => file.find() ?? [];
   const save = async (commands: readonly string[]): Promise<void> => {
-    if (commands.length > 0) return await replaceFile(diskFiles, path, JSON.stringify(commands));
-    diskFiles.remove(path);
-    await diskFiles.sync(folder);
+    await (commands.length > 0 ? file.save(commands) : file.remove());
   };
   return {
     list,

@@ -13,7 +13,7 @@ import { Background } from "../../base/async/background.ts";
 import type { LoopTracker } from "../../base/async/run_record.ts";
 import { type Timers, waitAtMost } from "../../base/async/timers.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { type StateFile, stateFile } from "../../base/disk/state_file.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 import type { PeerUsage } from "../../cluster/members/peer_usage.ts";
@@ -47,7 +47,7 @@ interface NamedKey extends Pick<AccessKey, "id" | "createdMs" | "isActive"> {
 
 export class KeyUses implements AsyncDisposable {
   readonly #options: KeyUsesOptions;
-  readonly #path: string;
+  readonly #file: StateFile;
   readonly #background: Background;
   readonly #uses: Map<string, KeyUse>;
   /** The contents of the file. */
@@ -57,8 +57,8 @@ export class KeyUses implements AsyncDisposable {
 
   constructor(options: KeyUsesOptions) {
     const { dataDir, peers, timers, loops } = this.#options = options;
-    this.#path = `${dataDir}/.index/key_uses.json`;
-    this.#saved = new Map(parseUses(unlessThrown(Error, () => readJsonFile(this.#path))));
+    this.#file = stateFile(diskFiles, dataDir, "key_uses.json");
+    this.#saved = new Map(parseUses(unlessThrown(Error, () => this.#file.find())));
     this.#uses = new Map(this.#saved);
     if (peers !== undefined) {
       peers.ownKeyUses = async () => {
@@ -151,7 +151,7 @@ export class KeyUses implements AsyncDisposable {
     const uses = new Map(this.#uses);
     this.#hasWritten = false;
     try {
-      await replaceFile(diskFiles, this.#path, JSON.stringify([...uses]), { isPrivate: true });
+      await this.#file.save([...uses]);
       this.#saved = uses;
     } catch (error) {
       this.#hasWritten = true;

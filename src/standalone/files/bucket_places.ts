@@ -4,12 +4,11 @@
  * `.index/folders.json`, so that workers, `check` and `backup` need only the data directory.
  */
 
-import { type Files, isMissing } from "../../base/disk/files.ts";
+import { diskFiles, type Files, isMissing } from "../../base/disk/files.ts";
 import { isWithin } from "../../base/disk/paths.ts";
-import { replaceFile } from "../../base/disk/small_files.ts";
 import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
 import { isStoredBucketName } from "../../store/names.ts";
-import { callsFor } from "../../base/disk/disk.ts";
+import { stateFile } from "../../base/disk/state_file.ts";
 import { unlessThrown } from "../../base/errors.ts";
 
 /** The directory of a bucket. */
@@ -79,14 +78,14 @@ export async function recordFolders(
   const dropped = [...old].filter(([bucket]) => !folders.has(bucket));
   if (dropped.length > 0) {
     const former = new Map([...readFormerFolders(dataDir), ...dropped]);
-    await replaceFile(files, formerFoldersPath(dataDir), `${format(former)}\n`);
+    await stateFile(files, dataDir, "former_folders.json").saveText(`${format(former)}\n`);
   }
-  await replaceFile(files, foldersPath(dataDir), `${format(folders)}\n`);
+  await stateFile(files, dataDir, "folders.json").saveText(`${format(folders)}\n`);
 }
 
 /** Returns the folders that the settings once named, which only messages need. */
 export function readFormerFolders(dataDir: string): ServedFolders {
-  return unlessThrown(Error, () => readFolders(dataDir, formerFoldersPath(dataDir))) ?? new Map();
+  return unlessThrown(Error, () => readFolders(dataDir, "former_folders.json")) ?? new Map();
 }
 
 /** Returns a view of the file system that refuses every change in the read-only folders. */
@@ -96,22 +95,18 @@ export function protectFolders(files: Files, folders: ServedFolders): Files {
   return roots.length === 0 ? files : readOnlyFiles(files, isProtected);
 }
 
-function readFolders(dataDir: string, path = foldersPath(dataDir)): ServedFolders {
+function readFolders(
+  dataDir: string,
+  name: "folders.json" | "former_folders.json" = "folders.json",
+): ServedFolders {
+  const file = stateFile<Record<string, ServedFolder>>(diskFiles, dataDir, name);
   try {
-    return new Map(Object.entries(JSON.parse(callsFor(path).readTextFileSync(path))));
+    return new Map(Object.entries(file.parse()));
   } catch (cause) {
     if (isMissing(cause)) return new Map();
     if (!(cause instanceof SyntaxError)) throw cause;
-    throw new Error(`${path} is damaged: remove it, and start the server to recreate it`, {
+    throw new Error(`${file.path} is damaged: remove it, and start the server to recreate it`, {
       cause,
     });
   }
-}
-
-export function foldersPath(dataDir: string): string {
-  return `${dataDir}/.index/folders.json`;
-}
-
-function formerFoldersPath(dataDir: string): string {
-  return `${dataDir}/.index/former_folders.json`;
 }

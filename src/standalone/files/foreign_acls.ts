@@ -7,7 +7,8 @@
 import type { ForeignAclKind } from "../../base/disk/acl_calls.ts";
 import { PRIVATE_FOLDER, succeeds } from "../../base/disk/file_access.ts";
 import type { Files } from "../../base/disk/files.ts";
-import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { stateFile } from "../../base/disk/state_file.ts";
+import { statePath } from "../../base/disk/state_names.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import type { Ages } from "../../jobs/clock/ages.ts";
@@ -36,8 +37,7 @@ export function keepForeignAcls(tree: FileTree, bucket: string, from: string, to
     const lost: LostAcl = { kind, folder: tree.bucketPath(bucket), path: from };
     succeeds(() => {
       files.makeDirectory(recordsOf(tree.dataDir), PRIVATE_FOLDER);
-      const record = `${recordsOf(tree.dataDir)}/${bucket}.json`;
-      replaceFile(files, record, JSON.stringify(lost), { isUnsynced: true });
+      stateFile(files, tree.dataDir, "lost_acls/BUCKET.json", bucket).save(lost);
     });
   }
   return copies.length > 0;
@@ -50,9 +50,11 @@ export function keepForeignAcls(tree: FileTree, bucket: string, from: string, to
 export function describeLostAcls(files: Files, dataDir: string, ages?: Ages): string[] {
   const { nowMs = Date.now(), ageFrom = (ms: number) => ms } = ages ?? {};
   return files.readDirectorySync(recordsOf(dataDir)).flatMap(({ name }) => {
-    const record = `${recordsOf(dataDir)}/${name}`;
-    const isRecent = nowMs - ageFrom(files.stat(record)?.mtimeMs ?? 0) < REPORTED_MS;
-    const lost = isRecent && name.endsWith(".json") ? readJsonFile<LostAcl>(record) : undefined;
+    if (!name.endsWith(".json")) return [];
+    const bucket = name.slice(0, -".json".length);
+    const record = stateFile<LostAcl>(files, dataDir, "lost_acls/BUCKET.json", bucket);
+    const isRecent = nowMs - ageFrom(files.stat(record.path)?.mtimeMs ?? 0) < REPORTED_MS;
+    const lost = isRecent ? record.find() : undefined;
     if (lost === undefined) return [];
     const effect = lost.kind === "Samba"
       ? "because only root may set it. Samba then goes by the file's mode and POSIX ACL"
@@ -65,5 +67,5 @@ export function describeLostAcls(files: Files, dataDir: string, ages?: Ages): st
 }
 
 function recordsOf(dataDir: string): string {
-  return `${dataDir}/.index/lost_acls`;
+  return statePath(dataDir, "lost_acls");
 }

@@ -7,7 +7,6 @@
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
 import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
-import { replaceFile } from "../../base/disk/small_files.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
 import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
@@ -69,14 +68,13 @@ export class BackupLosses {
    * removal may still be running, so the next run checks once more.
    */
   async save(target: FileTree): Promise<void> {
-    const { files, previous } = this.#context;
+    const { previous } = this.#context;
     for (const [bucket, id] of this.#replacements) {
       if (id === undefined) continue;
       const provisional = `${id} provisional`;
       const isFinal = !this.#passed.get(bucket) ||
         previous?.tree.records.findReplacement(bucket) === provisional;
-      const path = target.records.replacementPath(bucket);
-      await replaceFile(files, path, isFinal ? id : provisional);
+      await target.records.saveCheckedReplacement(bucket, isFinal ? id : provisional);
     }
   }
 

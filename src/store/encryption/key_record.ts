@@ -8,7 +8,8 @@
 import { hash } from "node:crypto";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { diskFiles, type Files } from "../../base/disk/files.ts";
-import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
+import { stateFile } from "../../base/disk/state_file.ts";
+import { statePath } from "../../base/disk/state_names.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import type { MasterKey } from "./master_keys.ts";
 
@@ -34,12 +35,12 @@ const LINE = /^(?:[0-9a-f]{16}|\?)(?: [\w.?-]+)*$/;
 const updates = new KeyedQueue();
 
 export function keyRecordPath(dataDir: string): string {
-  return `${dataDir}/.index/key-fingerprints`;
+  return statePath(dataDir, "key-fingerprints");
 }
 
 /** Throws if the record is unreadable or damaged. */
 export function readKeyRecord(dataDir: string, files: Files): RecordedKey[] {
-  const text = readSmallFile(files, keyRecordPath(dataDir))?.toString() ?? "";
+  const text = stateFile(files, dataDir, "key-fingerprints").findText() ?? "";
   return text.split("\n").filter((line) => line !== "").map((line) => {
     if (!LINE.test(line)) throw new Error("it is damaged");
     const [fingerprint = UNKNOWN, name = UNKNOWN, ...flags] = line.split(" ");
@@ -57,7 +58,7 @@ export function changeKeyRecord(
     const record = readKeyRecord(dataDir, files);
     const text = format(change(record));
     if (text === format(record)) return;
-    await replaceFile(files, keyRecordPath(dataDir), text, { isPrivate: true });
+    await stateFile(files, dataDir, "key-fingerprints").saveText(text);
   });
 }
 

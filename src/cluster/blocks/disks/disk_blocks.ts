@@ -15,6 +15,7 @@ import { ignoreUnreadable, isUnreadable, unlessUnavailable } from "../../../base
 import type { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { withoutStalling } from "../../../base/disk/disk.ts";
+import { statePath } from "../../../base/disk/state_names.ts";
 
 export interface DiskBlocksOptions extends BlockFilesOptions {
   /** The path of the index, if it is not in the `.index` folder of `dataDir`. */
@@ -56,7 +57,7 @@ export class DiskBlocks implements DiskStore {
    */
   constructor(options: DiskBlocksOptions) {
     const { dataDir, onFault = () => {} } = options;
-    const path = options.indexPath ?? `${dataDir}/.index/blocks.db`;
+    const path = options.indexPath ?? statePath(dataDir, "blocks.db");
     this.#files = new BlockFiles(options);
     this.#index = BlockIndex.open({ ...options, path });
     this.#root = dataDir;

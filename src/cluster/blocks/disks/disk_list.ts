@@ -9,8 +9,10 @@ import { type Files, isUnreadable } from "../../../base/disk/files.ts";
 import { unlessThrown } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
-import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
+import { readSmallFile } from "../../../base/disk/small_files.ts";
 import { ignoreStalled } from "../../../base/disk/disk_channel.ts";
+import { stateFile } from "../../../base/disk/state_file.ts";
+import { statePath } from "../../../base/disk/state_names.ts";
 import { QueuedFiles } from "./queued_files.ts";
 
 export interface DiskEntry {
@@ -40,13 +42,12 @@ const MARKER_BYTES_MAX = 128;
 
 /** Returns the node's disks, or undefined if it has never had `--block-dirs`. Throws StartError. */
 export function readDiskList(dataDir: string, files: Files): DiskEntry[] | undefined {
-  const path = listPath(dataDir);
-  const size = files.stat(path)?.size;
-  if (size === undefined) return undefined;
-  const text = readSmallFile(files, path, size)?.toString() ?? "";
+  const file = stateFile(files, dataDir, "disks.json");
+  if (!file.exists()) return undefined;
+  const text = file.findText() ?? "";
   const entries: unknown = unlessThrown(SyntaxError, () => JSON.parse(text));
   if (!Array.isArray(entries) || !entries.every(isEntry)) {
-    throw new StartError(`${path} is damaged: delete it, and pass all disks in --block-dirs`);
+    throw new StartError(`${file.path} is damaged: delete it, and pass all disks in --block-dirs`);
   }
   return entries.map((entry) => entry.id === DATA_DIR_ID ? { ...entry, path: dataDir } : entry);
 }
@@ -57,7 +58,9 @@ export async function writeDiskList(
   files: Files,
 ): Promise<void> {
   const disks = entries.map((entry) => entry.id === DATA_DIR_ID ? { ...entry, path: "." } : entry);
-  await replaceFile(files, listPath(dataDir), `${JSON.stringify(disks, undefined, 2)}\n`);
+  await stateFile(files, dataDir, "disks.json").saveText(
+    `${JSON.stringify(disks, undefined, 2)}\n`,
+  );
 }
 
 /**
@@ -65,7 +68,7 @@ export async function writeDiskList(
  * never waits for a slow or failing disk, and no open file keeps a disk from being unmounted.
  */
 export function blockIndexPath(dataDir: string, id = DATA_DIR_ID): string {
-  return `${dataDir}/.index/blocks${id === DATA_DIR_ID ? "" : `-${id}`}.db`;
+  return statePath(dataDir, id === DATA_DIR_ID ? "blocks.db" : "blocks-ID.db", id);
 }
 
 export function removeBlockIndex(dataDir: string, id: string, files: Files): void {
@@ -154,8 +157,4 @@ function isEntry(entry: unknown): entry is DiskEntry {
     /^(data|[0-9a-f]{32})$/.test(entry["id"]) &&
     typeof entry["path"] === "string" && typeof entry["isDraining"] === "boolean" &&
     typeof entry["totalBytes"] === "number";
-}
-
-function listPath(dataDir: string): string {
-  return `${dataDir}/.index/disks.json`;
 }

@@ -6,15 +6,14 @@
 
 import { isDataDirLocked } from "../../../base/disk/data_dir.ts";
 import type { Files } from "../../../base/disk/files.ts";
-import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
+import { readSmallFile } from "../../../base/disk/small_files.ts";
+import { stateFile } from "../../../base/disk/state_file.ts";
 import { StartError } from "../../../base/start_error.ts";
-
-const PATH_BYTES_MAX = 4096;
 
 /** Records `dataDir` as the user of the disks. Throws StartError if the previous one is running. */
 export async function becomeDiskUser(dataDir: string, nodeId: string, files: Files): Promise<void> {
-  const record = `${dataDir}/.index/disks_user`;
-  const previous = readSmallFile(files, record, PATH_BYTES_MAX)?.toString();
+  const record = stateFile(files, dataDir, "disks_user");
+  const previous = record.findText();
   if (previous === dataDir) return;
   const isOriginalRunning = previous !== undefined && isDataDirLocked(previous) &&
     identify(previous, files) !== identify(dataDir, files) &&
@@ -25,7 +24,7 @@ export async function becomeDiskUser(dataDir: string, nodeId: string, files: Fil
         "stop that node, or make an independent copy with zs3 backup",
     );
   }
-  await replaceFile(files, record, dataDir);
+  await record.saveText(dataDir);
 }
 
 /** Returns a value that is equal for all paths of one data directory, including bind mounts. */

@@ -15,6 +15,7 @@ import type { Timers } from "../../../base/async/timers.ts";
 import { type Database, migrate, openDatabase } from "../../../base/disk/database.ts";
 import { openRebuildable } from "../../../base/disk/rebuildable_database.ts";
 import { Statements } from "../../../base/disk/statements.ts";
+import { statePath } from "../../../base/disk/state_names.ts";
 import { hashToBytes } from "../block.ts";
 
 /** The `dueMs` of a block that has changed since its last visit. */
@@ -60,7 +61,7 @@ export function openMemoryLedger(): Database {
 
 /** Opens the ledger's database in a locked data directory. A corrupt one is recreated. */
 export function openLedgerFile(dataDir: string): Database & Disposable {
-  const database = openRebuildable({ path: `${dataDir}/.index/upkeep.db` }, prepare);
+  const database = openRebuildable({ path: statePath(dataDir, "upkeep.db") }, prepare);
   return Object.assign(database, { [Symbol.dispose]: () => database.close() });
 }
 

@@ -5,14 +5,14 @@
 
 import { emptyTemp } from "../disks/block_files.ts";
 import { type DisksOptions, type NodeDisks, openDisks } from "../disks/open_disks.ts";
-import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../../base/disk/data_dir.ts";
+import { lockDataDir, requireDatabaseNode } from "../../../base/disk/data_dir.ts";
 import { findUnsupportedError } from "../../../base/disk/data_dir_support.ts";
 import { LEDGER_BYTES_PER_BLOCK } from "../ledger/ledger.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
-import { replaceFile } from "../../../base/disk/small_files.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
+import { stateFile } from "../../../base/disk/state_file.ts";
 
 export interface NodeBlocksOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
@@ -51,13 +51,13 @@ export async function openNodeBlocks(options: NodeBlocksOptions): Promise<NodeBl
 }
 
 async function requireDatabase(dataDir: string, databaseId: string): Promise<void> {
-  const path = databaseIdPath(dataDir);
-  const known = diskFiles.stat(path) && (await Deno.readTextFile(path)).trim();
+  const file = stateFile(diskFiles, dataDir, "database_id");
+  const known = file.findText()?.trim();
   if (known === databaseId) return;
   if (known !== undefined) {
     throw new Error(
       `the data directory ${dataDir} has blocks of another database than the one in --index: use the original database, or an empty --data-dir`,
     );
   }
-  await replaceFile(diskFiles, path, `${databaseId}\n`);
+  await file.saveText(`${databaseId}\n`);
 }

@@ -3,12 +3,12 @@
  * mirror's own files are too late after a backlog, and after the mirror was copied.
  */
 
-import type { Files } from "../../../base/disk/files.ts";
-import { readJsonFile, replaceFile } from "../../../base/disk/small_files.ts";
+import { diskFiles, type Files } from "../../../base/disk/files.ts";
+import { type StateFile, stateFile } from "../../../base/disk/state_file.ts";
 
 /** Returns undefined if the bucket has never caught up. Release 0.4.0 recorded no time. */
 export function findCompleteMs(path: string, bucket: string): number | undefined {
-  const timeMs = readJsonFile<{ timeMs?: unknown } | null>(fileOf(path, bucket))?.timeMs;
+  const timeMs = fileOf(diskFiles, path, bucket).find()?.timeMs;
   return typeof timeMs === "number" ? timeMs : undefined;
 }
 
@@ -20,12 +20,14 @@ export async function setCompleteMs(
   timeMs: number | undefined,
 ): Promise<void> {
   if (timeMs === findCompleteMs(path, bucket)) return;
-  const file = fileOf(path, bucket);
-  if (timeMs !== undefined) return await replaceFile(files, file, JSON.stringify({ timeMs }));
-  files.remove(file);
-  await files.sync(`${path}/.index`);
+  const file = fileOf(files, path, bucket);
+  await (timeMs === undefined ? file.remove() : file.save({ timeMs }));
 }
 
-function fileOf(path: string, bucket: string): string {
-  return `${path}/.index/complete-${bucket}.json`;
+function fileOf(
+  files: Files,
+  path: string,
+  bucket: string,
+): StateFile<{ timeMs?: unknown } | null> {
+  return stateFile(files, path, "complete-BUCKET.json", bucket);
 }

@@ -14,12 +14,13 @@ import { SYSTEM_FOLDERS } from "../../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 import { diskFiles, type FileStat } from "../../../base/disk/files.ts";
 import { areNested } from "../../../base/disk/paths.ts";
-import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { findUnmountedReason, resolveLinks } from "../../../base/disk/fstab.ts";
+import { type StateFile, stateFile } from "../../../base/disk/state_file.ts";
+import { statePath } from "../../../base/disk/state_names.ts";
 import { DIVERGED_COPY, FOREIGN_COPY } from "../targets/site.ts";
 import { judgeCopy } from "../targets/judge_copy.ts";
 import { COPY_DAMAGED } from "../targets/check.ts";
@@ -67,22 +68,17 @@ interface Grant extends Mark {
   readonly inherited?: string;
 }
 
-function grantPath(dataDir: string, path: string): string {
-  return `${dataDir}/.index/mirror-${hash("sha256", path).slice(0, 12)}.json`;
+function grantFile(dataDir: string, path: string): StateFile<Grant> {
+  return stateFile(diskFiles, dataDir, "mirror-ID.json", hash("sha256", path).slice(0, 12));
 }
 
 export function hasGrant(dataDir: string, path: string): boolean {
-  return diskFiles.stat(grantPath(dataDir, path)) !== undefined;
+  return grantFile(dataDir, path).exists();
 }
 
 /** Returns the status of the mark. The kernel answers from its cache, so the disk may sleep. */
 export function statMark(path: string): FileStat | undefined {
-  return diskFiles.statExpected(markPath(path));
-}
-
-/** Returns whether a server has been started on the mirror. */
-function wasServed(path: string): boolean {
-  return diskFiles.stat(servedPath(path)) !== undefined;
+  return diskFiles.statExpected(markFile(path).path);
 }
 
 /**
@@ -91,8 +87,7 @@ function wasServed(path: string): boolean {
  */
 export async function endMirror(path: string): Promise<boolean> {
   if (statMark(path) === undefined) return false;
-  diskFiles.rename(markPath(path), servedPath(path));
-  await diskFiles.sync(`${path}/.index`);
+  await markFile(path).renameTo(servedFile(path));
   return true;
 }
 
@@ -102,8 +97,8 @@ export async function requireOwnMirror(
   path: string,
   receipt: Receipt | undefined,
 ): Promise<string> {
-  const grant = readJson<Grant>(grantPath(source.dataDir, path));
-  const { id, serial = 0 } = readJson<Mark>(markPath(path)) ?? {};
+  const grant = readJson<Grant>(grantFile(source.dataDir, path));
+  const { id, serial = 0 } = readJson<Mark>(markFile(path)) ?? {};
   const isVouched = receipt?.id === grant?.inherited ||
     (receipt?.id === grant?.id && receipt?.isIntact);
   const standing = judgeCopy(id === undefined ? undefined : { id, serial }, {
@@ -117,7 +112,7 @@ export async function requireOwnMirror(
     if (id !== undefined) throw foreignMirror(path);
     throw refusal(`${path} was not set up as a mirror on this machine: run zs3 replication add`);
   }
-  if (id === undefined && wasServed(path)) {
+  if (id === undefined && servedFile(path).exists()) {
     throw refusal(
       `a server has been started on ${path}, so it is no longer a mirror: remove this target, and add an empty directory`,
     );
@@ -128,7 +123,7 @@ export async function requireOwnMirror(
   refuseNesting(source, path);
   // Taking the mirror over locks out the server that the restore has replaced.
   if (id === grant.inherited) {
-    await writeJson(markPath(path), { id: grant.id });
+    await writeJson(markFile(path), { id: grant.id });
     return grant.id;
   }
   if (standing === "foreign") throw foreignMirror(path);
@@ -145,11 +140,11 @@ export async function requireOwnMirror(
  * directory. A crash between the writes leaves the mirror usable.
  */
 export async function advanceSerial(dataDir: string, path: string): Promise<void> {
-  const { id, serial = 0 } = readJson<Mark>(markPath(path)) ?? {};
+  const { id, serial = 0 } = readJson<Mark>(markFile(path)) ?? {};
   if (id === undefined) return;
-  const grant = grantPath(dataDir, path);
+  const grant = grantFile(dataDir, path);
   await writeJson(grant, { path, id, serial, isAdvancing: true } satisfies Grant);
-  await writeJson(markPath(path), { id, serial: serial + 1 } satisfies Mark);
+  await writeJson(markFile(path), { id, serial: serial + 1 } satisfies Mark);
   await writeJson(grant, { path, id, serial: serial + 1 } satisfies Grant);
 }
 
@@ -170,15 +165,15 @@ export async function createMirror(source: SourcePaths, path: string): Promise<v
   // The mirror does not have the permissions of the source's folders, so it starts out private.
   if (diskFiles.realPath(path) === undefined) diskFiles.makeDirectory(path, PRIVATE_FOLDER);
   diskFiles.makeDirectory(`${path}/.index`, PRIVATE_FOLDER);
-  const missing = await findMissingFeature(diskFiles, `${path}/.index/mirror.probe`);
+  const missing = await findMissingFeature(diskFiles, statePath(path, "mirror.probe"));
   if (missing !== undefined) {
     diskFiles.removeDirectory(`${path}/.index`);
     throw refusal(`${path} cannot hold a mirror, because ${missing}`);
   }
   const id = crypto.randomUUID();
-  await writeJson(markPath(path), { id });
+  await writeJson(markFile(path), { id });
   for (const folder of [path, dirname(path)]) await diskFiles.sync(folder);
-  await writeJson(grantPath(source.dataDir, path), { path, id } satisfies Grant);
+  await writeJson(grantFile(source.dataDir, path), { path, id } satisfies Grant);
 }
 
 /** Lets a data directory that was restored from the mirror continue it. The mirror is unchanged. */
@@ -186,7 +181,7 @@ export async function inheritMirror(dataDir: string, path: string): Promise<void
   const inherited = readId(path);
   if (inherited === undefined) return;
   const grant: Grant = { path, id: crypto.randomUUID(), inherited };
-  await writeJson(grantPath(dataDir, path), grant);
+  await writeJson(grantFile(dataDir, path), grant);
 }
 
 /** Returns whether one directory contains the other, after resolving symbolic links. */
@@ -237,22 +232,24 @@ function divergedMirror(path: string): RemoteError {
 }
 
 function readId(path: string): string | undefined {
-  return readJson<Mark>(markPath(path))?.id;
+  return readJson<Mark>(markFile(path))?.id;
 }
 
-function readJson<T>(path: string): T | undefined {
-  const bytes = readSmallFile(diskFiles, path);
-  return bytes && JSON.parse(new TextDecoder().decode(bytes));
+/** Throws if the file is damaged, which must not count as missing. */
+function readJson<T>(file: StateFile<T>): T | undefined {
+  const text = file.findText();
+  return text === undefined ? undefined : JSON.parse(text);
 }
 
-async function writeJson(path: string, value: unknown): Promise<void> {
-  await replaceFile(diskFiles, path, `${JSON.stringify(value)}\n`, { isPrivate: true });
+async function writeJson<T>(file: StateFile<T>, value: T): Promise<void> {
+  await file.saveText(`${JSON.stringify(value)}\n`);
 }
 
-function markPath(path: string): string {
-  return `${path}/.index/mirror.json`;
+function markFile(path: string): StateFile<Mark> {
+  return stateFile(diskFiles, path, "mirror.json");
 }
 
-export function servedPath(path: string): string {
-  return `${path}/.index/former-mirror.json`;
+/** Returns the file that exists once a server has been started on the mirror. */
+export function servedFile(path: string): StateFile {
+  return stateFile(diskFiles, path, "former-mirror.json");
 }

@@ -42,7 +42,8 @@ import { listIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./stored_versions.ts";
 import { inBatches, TimeSlice } from "../../../base/async/concurrency.ts";
 import type { Horizon } from "../past/retention.ts";
-import { readJsonFile, readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
+import { readSmallFile } from "../../../base/disk/small_files.ts";
+import { type StateFile, stateFile } from "../../../base/disk/state_file.ts";
 import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
 import { chunksOf } from "../../remote/source_bytes.ts";
 import type { Version } from "../../../store/model.ts";
@@ -125,13 +126,13 @@ export async function listDeletedBuckets(
 
 /** Returns the settings of a deleted bucket. Release 0.5.0 did not record them. */
 export function findDeletion(path: string, bucket: BucketId): Deletion | undefined {
-  return readJsonFile<Deletion>(deletionFileOf(path, bucket));
+  return deletionFileOf(diskFiles, path, bucket).find();
 }
 
 /** Keeps an earlier record, and resolves when the record is durable. */
 export async function recordDeletion(files: Files, path: string, it: Deletion): Promise<void> {
   if (findDeletion(path, it.info) !== undefined) return;
-  await replaceFile(files, deletionFileOf(path, it.info), JSON.stringify(it), { isPrivate: true });
+  await deletionFileOf(files, path, it.info).save(it);
 }
 
 /** Returns the size of all files, and counts one with several links once. Paths end with "/". */
@@ -211,7 +212,7 @@ export class MirrorPast implements PastStorage {
     for await (const key of this.listKeys("")) await removeKey(this.#store, { bucket, key });
     if (await this.#findBucket()) await this.#store.deleteBucket(bucket);
     await this.#removeFolder(this.path);
-    this.#files.remove(deletionFileOf(this.#mirrorPath, this.#bucket));
+    this.#files.remove(deletionFileOf(this.#files, this.#mirrorPath, this.#bucket).path);
   }
 
   async read(name: string): Promise<Uint8Array | undefined> {
@@ -444,8 +445,8 @@ function nameOf(saved: SavedObject): string {
   return `versions/${recordedIdOf(saved)}`;
 }
 
-function deletionFileOf(path: string, { name, createdMs }: BucketId): string {
-  return `${path}/.index/deleted-${name}-${createdMs}.json`;
+function deletionFileOf(files: Files, path: string, bucket: BucketId): StateFile<Deletion> {
+  return stateFile(files, path, "deleted-BUCKET-CREATED.json", bucket.name, `${bucket.createdMs}`);
 }
 
 /** Returns the buckets that have or should have a past, or only those with this name. */

@@ -1,19 +1,10 @@
 /**
- * Stores in `.index` what zs3 knows about each bucket's directory:
- *
- *     marked-BUCKET/                    a served folder has been marked
- *     marked-BUCKET/identity            the directory that last had the marker
- *     marked-BUCKET/remarked IDENTITY/  the marker was put back into this directory
- *     marked-BUCKET/refused/            the folder was emptied, and only a marker ends the refusal
- *     identity-BUCKET                   the last directory of a mount point or a read-only folder
- *     seen-BUCKET                       the path and the stamp of a read-only folder
- *     served-BUCKET                     a time at which the bucket was in service
- *     replaced-BUCKET                   a random id of the marker or directory that zs3 last made
- *
- * Nothing is synced, because the lookups that write these records are synchronous.
+ * Stores in `.index` what zs3 knows about each bucket's directory. state_names.ts describes the
+ * records. A server syncs none, because the lookups that write them are synchronous.
  */
 
-import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
+import { type StateFile, stateFile } from "../../../base/disk/state_file.ts";
+import { type StateName, statePath } from "../../../base/disk/state_names.ts";
 import { unlessThrown } from "../../../base/errors.ts";
 import type { TempFilesOptions } from "../temp_files.ts";
 import { findIdentity, formatIdentity, type Identity, isSameIdentity } from "./identity.ts";
@@ -44,7 +35,7 @@ export class DiskRecords {
   }
 
   findIdentity(bucket: string): Identity | undefined {
-    return findIdentity(this.#read(this.#identityPath(bucket))) ?? this.#identities.get(bucket);
+    return findIdentity(this.#identityFile(bucket).findText()) ?? this.#identities.get(bucket);
   }
 
   /** Returns whether this thread has last seen that identity. It reads no file. */
@@ -57,7 +48,7 @@ export class DiskRecords {
     this.#identities.set(bucket, identity);
     this.#tryWriting(() => {
       if (this.#isWritableFolder(bucket)) this.claim(bucket);
-      this.#replace(this.#identityPath(bucket), formatIdentity(identity));
+      this.#replace(this.#identityFile(bucket), formatIdentity(identity));
     });
   }
 
@@ -80,34 +71,34 @@ export class DiskRecords {
   /** Returns the stamp of a read-only folder, unless the folder had another path then. */
   findStamp(bucket: string): string | undefined {
     const start = `${this.#options.places.pathOf(bucket)}\n`;
-    const text = this.#read(this.stampPath(bucket));
+    const text = this.#file("seen-BUCKET", bucket).findText();
     return text?.startsWith(start) ? text.slice(start.length) : undefined;
   }
 
   setStamp(bucket: string, stamp: string): void {
     const text = `${this.#options.places.pathOf(bucket)}\n${stamp}`;
-    this.#tryWriting(() => this.#replace(this.stampPath(bucket), text));
+    this.#tryWriting(() => this.#replace(this.#file("seen-BUCKET", bucket), text));
   }
 
   stampPath(bucket: string): string {
-    return `${this.#options.dataDir}/.index/seen-${bucket}`;
+    return statePath(this.#options.dataDir, "seen-BUCKET", bucket);
   }
 
   /** Returns 0 if there is no record. */
   findServedMs(bucket: string): number {
-    return Number(this.#read(this.#servedPath(bucket))) || 0;
+    return Number(this.#file("served-BUCKET", bucket).findText()) || 0;
   }
 
   setServedMs(bucket: string, timeMs: number): void {
-    this.#tryWriting(() => this.#replace(this.#servedPath(bucket), String(timeMs)));
+    this.#tryWriting(() => this.#replace(this.#file("served-BUCKET", bucket), String(timeMs)));
   }
 
   deleteServedMs(bucket: string): void {
-    this.#tryWriting(() => this.#options.files.remove(this.#servedPath(bucket)));
+    this.#tryWriting(() => this.#file("served-BUCKET", bucket).remove());
   }
 
   findReplacement(bucket: string): string | undefined {
-    return this.#read(this.replacementPath(bucket));
+    return this.#file("replaced-BUCKET", bucket).findText();
   }
 
   /**
@@ -116,46 +107,46 @@ export class DiskRecords {
    */
   noteReplacement(bucket: string): void {
     const id = this.#options.random.bytes(REPLACEMENT_ID_BYTES).toHex();
-    this.#replace(this.replacementPath(bucket), id);
+    this.#replace(this.#file("replaced-BUCKET", bucket), id);
   }
 
-  replacementPath(bucket: string): string {
-    return `${this.#options.dataDir}/.index/replaced-${bucket}`;
+  /** Records in a new backup which replacement it has checked. Resolves when that is durable. */
+  async saveCheckedReplacement(bucket: string, id: string): Promise<void> {
+    await this.#file("replaced-BUCKET", bucket).saveText(id, { isSynced: true });
   }
 
   #isWritableFolder(bucket: string): boolean {
     return this.#options.places.folders.get(bucket)?.isReadOnly === false;
   }
 
-  #servedPath(bucket: string): string {
-    return `${this.#options.dataDir}/.index/served-${bucket}`;
-  }
-
   #claimPath(bucket: string): string {
-    return `${this.#options.dataDir}/.index/marked-${bucket}`;
+    return statePath(this.#options.dataDir, "marked-BUCKET", bucket);
   }
 
-  #identityPath(bucket: string): string {
-    return this.#isWritableFolder(bucket)
-      ? `${this.#claimPath(bucket)}/identity`
-      : `${this.#options.dataDir}/.index/identity-${bucket}`;
+  #identityFile(bucket: string): StateFile {
+    const name = this.#isWritableFolder(bucket) ? "marked-BUCKET/identity" : "identity-BUCKET";
+    return this.#file(name, bucket);
   }
 
   #remarkedPath(bucket: string, identity: Identity): string {
-    return `${this.#claimPath(bucket)}/remarked ${formatIdentity(identity)}`;
+    return statePath(
+      this.#options.dataDir,
+      "marked-BUCKET/remarked IDENTITY",
+      bucket,
+      formatIdentity(identity),
+    );
   }
 
   #refusedPath(bucket: string): string {
-    return `${this.#claimPath(bucket)}/refused`;
+    return statePath(this.#options.dataDir, "marked-BUCKET/refused", bucket);
   }
 
-  #read(path: string): string | undefined {
-    return readSmallFile(this.#options.files, path)?.toString();
+  #file(name: StateName, bucket: string): StateFile {
+    return stateFile(this.#options.files, this.#options.dataDir, name, bucket);
   }
 
-  #replace(path: string, text: string): void {
-    if (this.#read(path) === text) return;
-    replaceFile(this.#options.files, path, text, { isUnsynced: true });
+  #replace(file: StateFile, text: string): void {
+    if (file.findText() !== text) file.saveText(text);
   }
 
   #setFlag(path: string, isSet: boolean): void {

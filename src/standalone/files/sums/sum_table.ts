@@ -9,6 +9,7 @@ import { diskFiles, type Files } from "../../../base/disk/files.ts";
 import { watchFile } from "../../../base/disk/group_commit.ts";
 import { removeDatabase } from "../../../base/disk/rebuildable_database.ts";
 import { prepareSharedMemory } from "../../../base/disk/shared_memory.ts";
+import { statePath } from "../../../base/disk/state_names.ts";
 import { messageOf, unlessThrown } from "../../../base/errors.ts";
 import type { Run } from "./piece_sums.ts";
 
@@ -33,7 +34,7 @@ const SCHEMA = `
 const UNUSABLE = /^(malformed database schema|no such column|table runs has no|.* readonly data)/;
 
 export function sumsPath(dataDir: string): string {
-  return `${dataDir}/.index/sums.db`;
+  return statePath(dataDir, "sums.db");
 }
 
 class Connection {
