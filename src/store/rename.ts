@@ -10,7 +10,7 @@ import { checkKey } from "./names.ts";
 import { checkCondition } from "./rules/condition.ts";
 import { isLocked } from "./rules/object_lock.ts";
 import { newEntries, queueOf } from "./rules/replication_queue.ts";
-import { targetsOf } from "./rules/replication_targets.ts";
+import { followsRemovals, targetsOf } from "./rules/replication_targets.ts";
 import type { StoreCore } from "./store_core.ts";
 import { NULL_VERSION, versionIdOf } from "./version_id.ts";
 
@@ -106,7 +106,7 @@ function deletionsOf(
   { bucket: { name, settings }, timeMs, old, added }: RenameOutcome,
 ): NewEvent[] {
   if (old === undefined || added?.kind === "object") return [];
-  const following = targetsOf(settings).filter((it) => it.keepMs && it.expiresRemovals)
+  const following = targetsOf(settings).filter(followsRemovals)
     .map(({ id }) => queueOf(name, id).target);
   const entry = { kind: "delete", timeMs, size: 0, versionId: added?.info.versionId } as const;
   // In a versioned bucket, the old key gains a marker, and also loses the version that has moved.

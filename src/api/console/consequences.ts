@@ -21,7 +21,12 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import { isRecorder } from "../../store/quota.ts";
 import { findExpiration, findRemovals, findUploadRule } from "../../store/rules/lifecycle.ts";
 import { isLocked } from "../../store/rules/object_lock.ts";
-import { copiesDeletions, isActive, targetsOf } from "../../store/rules/replication_targets.ts";
+import {
+  copiesDeletions,
+  followsRemovals,
+  isActive,
+  targetsOf,
+} from "../../store/rules/replication_targets.ts";
 import { mayExcludeFromVersioning } from "../../store/rules/versioning_exclusions.ts";
 import { parseAnswer } from "../../base/answer.ts";
 import { Store } from "../../store/store.ts";
@@ -158,7 +163,7 @@ async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
 function describeCopyLosses({ settings }: BucketInfo): string[] {
   const targets = targetsOf(settings).filter(isActive);
   const loses = targets.some((it) => !it.keepMs && copiesDeletions(it));
-  const expires = targets.some((it) => it.keepMs !== undefined && it.expiresRemovals);
+  const expires = targets.some(followsRemovals);
   return [
     targets.length > 0 && "The bucket's replication ends.",
     loses && "A target copies deletions until then, and can permanently lose these files too. " +

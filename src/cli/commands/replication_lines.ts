@@ -15,6 +15,7 @@ import { FOREVER_MS } from "../../copies/replication/past/retention.ts";
 import type { KeptPast } from "../../copies/replication/setup/removed_past.ts";
 import type { PastReport } from "../../copies/replication/sync/past_report.ts";
 import { describeLock } from "../../copies/remote/capabilities.ts";
+import { followsRemovals } from "../../store/rules/replication_targets.ts";
 
 /** The number of buckets that one line names. `zs3 status --json` names all. */
 const NAMED_MAX = 50;
@@ -228,7 +229,7 @@ function listNames(buckets: readonly string[]): string {
 
 function listRow(
   bucket: string,
-  { url, bytesPerSecond, timetable, isDeclared, keepMs, expiresRemovals }:
+  { url, bytesPerSecond, timetable, isDeclared, ...settings }:
     | TargetReport
     | ServerTargetReport,
   { prefix, copiesDeletions, isEnabled }: Omit<TargetReport["rules"][number], "id" | "priority">,
@@ -239,7 +240,7 @@ function listRow(
     bucket,
     url,
     prefix || "(all)",
-    keepMs && expiresRemovals ? `kept ${formatKeep(keepMs)}` : deletions,
+    followsRemovals(settings) ? `kept ${formatKeep(settings.keepMs ?? 0)}` : deletions,
     timetable ?? (bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited"),
     [isDeclared && "from the configuration", !isEnabled && "disabled", ...remarks].filter(Boolean)
       .join(", "),

@@ -149,7 +149,8 @@ export async function restoreServer(
   // The token comes first, because the nodes of a PostgreSQL cluster are already running.
   if (owner !== undefined) await allowOwner(store, targetIdOf(target.url), owner);
   if (!await servers.resume(target.url, options.keepMs)) {
-    await servers.add({ ...target, ...options, rules: [{ prefix: "", copiesDeletions }] });
+    const rules = [{ prefix: "", copiesDeletions }];
+    await servers.add({ ...target, ...options, restored: options, rules });
   }
   run.print(
     `the restored server continues the copy at ${target.url}, and any other server then ` +

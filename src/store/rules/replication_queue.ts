@@ -7,13 +7,13 @@ import { KiB } from "../../base/limits.ts";
 import type { Change, EventQueue, KeyState, NewEvent, Rule, Version } from "../model.ts";
 import type { BucketSettings, Cause, ObjectInfo } from "../object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../version_id.ts";
-import { findRule, holdsVersions, needsEveryDeletion, targetsOf } from "./replication_targets.ts";
+import { findRule, holdsVersions, targetsOf } from "./replication_targets.ts";
 
 /**
  * - `write`: a request stored a new object.
  * - `found`: another program added or changed the object's file.
  * - `update`: the metadata changed, or a noncurrent version became current.
- * - `delete`: a request removed the current object, or any version if `needsEveryDeletion`.
+ * - `delete`: a request removed the current object, or any version if `holdsVersions`.
  * - `missing`: the file disappeared. Only a copy that keeps a past follows that.
  */
 export type ChangeKind = "write" | "found" | "update" | "delete" | "missing";
@@ -130,7 +130,7 @@ export function newEntries(
       events.unshift({ target: COUNTED_TARGET, text });
     }
     const takesDeletions = hasHistory || (rule.copiesDeletions && !isExpiry);
-    const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
+    const own = removesVersion && hasHistory ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
     const details = [replacedMs, unseenMs, writtenMs === timeMs ? "" : writtenMs, versionId];

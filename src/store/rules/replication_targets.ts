@@ -7,20 +7,26 @@ import type { BucketSettings } from "../object_store.ts";
 /** The entries in each cache of settings, credentials and progress. */
 export const REPLICATION_CACHED_MAX = 1000;
 
-/** A bucket on another S3 server, with the rules that select what is copied to it. */
-export interface ReplicationTarget extends Bandwidth {
-  /** A hash of `url`, so that a bucket has at most one target for each URL. */
-  readonly id: string;
-  /** The address as `https://host/bucket[/prefix]`, without credentials, or an absolute path. */
-  readonly url: string;
-  readonly region?: string | undefined;
+export interface KeepSettings {
   /**
    * The time for which replaced and deleted content is kept. It is undefined for a single bucket on
    * S3, and for targets of releases up to 0.4.0, which also record no modes or empty folders.
    */
   readonly keepMs?: number | undefined;
-  /** Whether removed objects and buckets expire with the past. Targets of 0.5.0 keep them. */
+  /**
+   * Whether removed objects and buckets expire with the past. Only targets from before 0.7.0 lack
+   * it, and keep them until `zs3 replication expire`. Only the expiry and `followsRemovals` use it.
+   */
   readonly expiresRemovals?: boolean | undefined;
+}
+
+/** A bucket on another S3 server, with the rules that select what is copied to it. */
+export interface ReplicationTarget extends Bandwidth, KeepSettings {
+  /** A hash of `url`, so that a bucket has at most one target for each URL. */
+  readonly id: string;
+  /** The address as `https://host/bucket[/prefix]`, without credentials, or an absolute path. */
+  readonly url: string;
+  readonly region?: string | undefined;
   /** The credentials, as encrypted by a `CredentialCipher`. */
   readonly sealed: string;
   /** The results of the round trip when the target was added, by the name of the capability. */
@@ -49,7 +55,7 @@ export interface ReplicationTarget extends Bandwidth {
 /** The fields that the targets of buckets, the server-wide targets and their reports all have. */
 export type TargetSummary = Pick<
   ReplicationTarget,
-  "id" | "url" | "region" | keyof Bandwidth | "keepMs" | "expiresRemovals" | "isDeclared"
+  "id" | "url" | "region" | keyof Bandwidth | keyof KeepSettings | "isDeclared"
 >;
 
 export interface ReplicationRule {
@@ -126,10 +132,22 @@ export function holdsVersions(target: Pick<ReplicationTarget, "url" | "serverTar
   return target.serverTargetId !== undefined || isDirectory(target);
 }
 
-/** Returns whether the target deletes a version only on a queue entry of the kind "delete". */
-export function needsEveryDeletion(target: ReplicationTarget): boolean {
-  const deletes = isDirectory(target) || copiesDeletions(target) || target.expiresRemovals;
-  return holdsVersions(target) && deletes === true;
+/** Returns only the settings of the past, without those that are undefined. */
+export function keepSettingsOf(
+  { keepMs, expiresRemovals }: KeepSettings,
+): KeepSettings & { readonly keepMs?: number } {
+  return {
+    ...(keepMs !== undefined && { keepMs }),
+    ...(expiresRemovals !== undefined && { expiresRemovals }),
+  };
+}
+
+/**
+ * Returns whether a file that was removed by hand moves into the copy's past, as a deleted one
+ * does. It would expire there, so a target that has promised to keep it leaves it in place.
+ */
+export function followsRemovals({ keepMs, expiresRemovals }: KeepSettings): boolean {
+  return Boolean(keepMs && expiresRemovals);
 }
 
 export function copiesDeletions({ rules }: ReplicationTarget): boolean {

@@ -241,7 +241,8 @@ Deno.test("damage and lost files of the source do not reach the mirror", async (
   await it.restart();
   await until(() => Deno.stat(`${it.dataDir}/${bucket}/damaged`).then(Boolean, () => false), "it");
   await flipByte(`${it.dataDir}/${bucket}/damaged`, 5);
-  await it.add();
+  // A mirror from before 0.7.0 leaves a lost file in place. A later one moves it into its past.
+  await it.add({ restored: {} });
   const { failures } = await it.awaitReport((it) => it.state === "current" && it.failedObjects);
   assertEquals(failures.map(({ key }) => key), ["damaged"]);
   await Deno.remove(`${it.dataDir}/${bucket}/removed`);

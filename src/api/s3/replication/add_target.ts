@@ -38,7 +38,7 @@ export async function addTarget(
   if (replacesOwner && old?.isDeclared) {
     // A mirror from the configuration keeps its settings, and only starts again.
     await replication.targets.restart(bucket, old.id);
-  } else await replication.targets.add(bucket, { ...accepted, expiresRemovals: true });
+  } else await replication.targets.add(bucket, accepted);
   await replication.refresh();
   return { id: targetIdOf(url), capabilities: accepted.capabilities };
 }
@@ -73,7 +73,7 @@ export async function addServerTarget(
   if (foreign && spec.keepMs === undefined) await serverTargets.resume(url, foreign.keepMs);
   // A target from the configuration can get a new owner and a new comparison, but no other change.
   if (!(replacesOwner && old?.isDeclared)) {
-    await serverTargets.add({ ...spec, ...accepted, keepMs, expiresRemovals: true });
+    await serverTargets.add({ ...spec, ...accepted, keepMs });
   } else await serverTargets.restart(old.id);
   if (replacesOwner) await replication.finishTakeOver(url, foreign, saved);
   const server = await find();

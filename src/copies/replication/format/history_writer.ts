@@ -62,8 +62,6 @@ export interface HistoryWriterOptions {
 /** Connects a history to the past of its key, with which it shares saved content. */
 export interface PastHooks {
   readonly nowMs: number;
-  /** Whether the expiry of the past drops the deleted versions. */
-  readonly expiresRemovals: boolean | undefined;
   /** Runs before the history is changed to have these versions. */
   record(
     existing: readonly RecordedVersion[],
@@ -149,19 +147,20 @@ export class HistoryWriter {
       if (isGone(error)) return;
       throw error;
     }
-    const { nowMs = Date.now(), expiresRemovals } = past ?? {};
+    const nowMs = past?.nowMs ?? Date.now();
     const old = this.#recorded.map((it) => {
       if (it.kind === "marker") return it;
       const mayBeLost = it.removedMs === undefined || it.isUnexplained;
-      const isUnexplained = expiresRemovals && isVersioned && mayBeLost && !isDeleted(it);
+      const isUnexplained = past && isVersioned && mayBeLost && !isDeleted(it);
       return {
         ...it,
         ...this.#known.get(recordedIdOf(it)),
         isUnexplained: isUnexplained || undefined,
       };
     });
-    const keepMs = expiresRemovals || copiesDeletions ? Infinity : undefined;
-    const retained = copiesDeletions && !expiresRemovals ? old.filter((it) => !isDeleted(it)) : old;
+    // In a copy with a past, only the expiry drops the deleted versions.
+    const keepMs = past || copiesDeletions ? Infinity : undefined;
+    const retained = copiesDeletions && !past ? old.filter((it) => !isDeleted(it)) : old;
     const removed = keepRemoved(retained, existing, copy, nowMs, keepMs);
     await past?.record(existing, copy, removed);
     const versions = [...existing, ...removed];

@@ -23,6 +23,7 @@ import {
   RESERVED,
 } from "./reserved_objects.ts";
 import type { ServerSetup } from "./server_setup.ts";
+import type { KeepSettings } from "../../../store/rules/replication_targets.ts";
 
 export interface ServerState {
   /** The buckets, without the targets that are derived from server-wide ones. */
@@ -41,9 +42,7 @@ export interface ServerState {
   /** The unanswered mass changes, if there are any. Releases up to 0.9.0 saved none. */
   readonly massChanges?: readonly SavedChange[] | undefined;
   /** The options of the server-wide target that holds this state. */
-  readonly options: Bandwidth & {
-    readonly keepMs?: number | undefined;
-    readonly expiresRemovals?: boolean | undefined;
+  readonly options: Bandwidth & KeepSettings & {
     readonly copiesDeletions: boolean;
     readonly excluded: readonly string[];
     readonly included: readonly string[];

@@ -12,7 +12,12 @@ import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { isRebuilt } from "../../../store/rules/rebuilt_buckets.ts";
 import { matchRemovals, removalsOf } from "../../../store/rules/replication_queue.ts";
-import { ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import {
+  followsRemovals,
+  type KeepSettings,
+  ruleTargets,
+  targetsOf,
+} from "../../../store/rules/replication_targets.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { keepPast } from "../past/past_keeper.ts";
 import { readQueue } from "../sync/lost_copies.ts";
@@ -230,8 +235,9 @@ export class Mirror {
     const found = await mirror.findBucket(bucket);
     if (found === undefined) return true;
     const past = await mirror.openPast(found);
-    const { keepMs, expiresRemovals } = await findIntactBucketPast(past) ?? {};
-    const kinds = keepMs && expiresRemovals ? ["delete", "missing"] : ["delete"];
+    const settings: KeepSettings = await findIntactBucketPast(past) ?? {};
+    const { keepMs } = settings;
+    const kinds = followsRemovals(settings) ? ["delete", "missing"] : ["delete"];
     const usage = { objects: 0, bytes: 0 };
     const queued = found.isMissing
       ? []

@@ -22,6 +22,7 @@ import {
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import { type Period, thin } from "./retention.ts";
 import { folderPrefixOf } from "../../../base/disk/paths.ts";
+import type { KeepSettings } from "../../../store/rules/replication_targets.ts";
 
 export const BUCKET_PAST = "folders";
 /** The folders and files in one document, which is held in memory. */
@@ -38,13 +39,12 @@ const RECORD_DELAY_MS_MAX = 600_000;
 /** The time by which the record of a folder can show a removal before the catalog does. */
 const NOTICE_DELAY_MS_MAX = 10_000;
 
-export interface BucketPast {
+export interface BucketPast extends KeepSettings {
   /** The bucket's identity, from `originOf`. */
   readonly origin: string;
   /** The time since which replaced states have been kept. */
   readonly sinceMs: number;
   readonly keepMs: number;
-  readonly expiresRemovals?: boolean | undefined;
   /** The time up to which states may have expired. Release 0.5.0 went by the clock alone. */
   readonly horizonMs?: number | undefined;
   /** The time before which a manifest may list keys that were removed and have expired since. */

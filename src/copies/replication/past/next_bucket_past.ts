@@ -4,12 +4,13 @@ import type { BucketPast } from "./bucket_past.ts";
 import type { ClockSequence } from "../../../jobs/clock/clock_sequence.ts";
 import { placeRecorded, placeStates, timeAtAge } from "./past_clock.ts";
 import type { Period } from "./retention.ts";
+import { type KeepSettings, keepSettingsOf } from "../../../store/rules/replication_targets.ts";
 
 /** The present state of a copy. Its times are positions in the sequence of changes. */
 export interface BucketFacts extends
   Pick<
     BucketPast,
-    "origin" | "keepMs" | "expiresRemovals" | "coverage" | "servedFolder" | "folders"
+    "origin" | keyof KeepSettings | "coverage" | "servedFolder" | "folders"
   > {
   readonly nowMs: number;
   readonly horizonMs: number;
@@ -22,7 +23,7 @@ export interface BucketFacts extends
 
 /** Returns the next record. Without `facts.folders`, it keeps the recorded folders. */
 export function nextBucketPast(old: BucketPast | undefined, facts: BucketFacts): BucketPast {
-  const { origin, keepMs, nowMs, horizonMs, expiresRemovals, coverage, servedFolder } = facts;
+  const { origin, keepMs, nowMs, horizonMs, coverage, servedFolder } = facts;
   const purgedMs = nextPurgedMs(old?.purgedMs, facts);
   const doubts = nextDoubts(old?.doubts, facts);
   const folders = facts.folders ?? old?.folders;
@@ -34,7 +35,7 @@ export function nextBucketPast(old: BucketPast | undefined, facts: BucketFacts):
     horizonMs,
     ...(purgedMs !== undefined && { purgedMs }),
     witnessedMs: old?.witnessedMs ?? (facts.hasRecord ? nowMs : 0),
-    ...(expiresRemovals && { expiresRemovals }),
+    ...keepSettingsOf(facts),
     ...(coverage && { coverage }),
     ...(doubts.length > 0 && { doubts }),
     ...(servedFolder && { servedFolder }),

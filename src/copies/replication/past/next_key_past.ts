@@ -40,7 +40,6 @@ export interface KeyChange {
 
 /** The facts from the queue and the target that explain a change. */
 export interface Causes extends Timing {
-  readonly expiresRemovals?: boolean | undefined;
   /** Whether the changes are known to have left an object, which may be gone by now. */
   readonly isWrite?: boolean;
 }
@@ -157,7 +156,7 @@ function withCause(
   const isMoved = causes.isMoved || last.isMoved;
   // A written file that is gone counts as lost, until the entry that follows gives the cause.
   const isLost = !isMoved && (causes.isLost || isWrite || (!isQueued && last.isLost));
-  const isUnexplained = (sparesVersions && causes.expiresRemovals) ||
+  const isUnexplained = sparesVersions ||
     (changesMs.length === 0 && !isMoved && (isNew || last.isUnexplained));
   const cause = { isMoved, isLost: isLost || undefined, isUnexplained: isUnexplained || undefined };
   return [{ ...last, ...cause }, ...older];

@@ -32,6 +32,7 @@ import type { ClockSequence } from "../../../jobs/clock/clock_sequence.ts";
 import { placeStates } from "./past_clock.ts";
 import { entryOf, type PastManifest } from "./past_manifest.ts";
 import { AGELESS } from "./retention.ts";
+import type { KeepSettings } from "../../../store/rules/replication_targets.ts";
 
 /** The cost of the past. Each change adjusts it, and each expiry counts it again. */
 export interface PastUsage {
@@ -48,7 +49,7 @@ export interface PastUsage {
 type Share = Readonly<Record<"objects" | "bytes" | "removedBytes", number>>;
 
 /** The settings and the circumstances of one key's update. */
-export interface Keeping extends Causes {
+export interface Keeping extends Causes, KeepSettings {
   readonly keepMs: number;
   /** Returns the clock that places the changes in their sequence. */
   readonly readClock?: () => ClockSequence;

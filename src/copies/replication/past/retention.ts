@@ -2,9 +2,10 @@
 
 import { DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import {
+  followsRemovals,
   hasOptionalDeletions,
+  type KeepSettings,
   type ReplicationRule,
-  type ReplicationTarget,
 } from "../../../store/rules/replication_targets.ts";
 
 export interface Period {
@@ -21,9 +22,11 @@ export interface Horizon {
   readonly dailyMs: number;
 }
 
-export type KeepSettings = Pick<ReplicationTarget, "keepMs" | "expiresRemovals">;
-
-interface KeepRequest extends KeepSettings {
+export interface KeepRequest {
+  /** The time for which the past is kept, or 0. See `chooseKeepMs` for the default. */
+  readonly keepMs?: number | undefined;
+  /** The settings that the target had on a lost server, if a restore adds it again. */
+  readonly restored?: KeepSettings | undefined;
   readonly url: string;
   readonly rules: readonly Pick<ReplicationRule, "copiesDeletions">[];
 }
@@ -35,6 +38,20 @@ export const FOREVER_MS = 365_000 * DAY_MS;
 export const AGELESS: Horizon = { expiredMs: -Infinity, dailyMs: -Infinity };
 /** The age up to which one state is kept for each hour, rather than for each day. */
 export const HOURLY_MS = 2 * DAY_MS;
+
+/** Returns the settings to store. Only a new target lets removals expire without being asked. */
+export function chooseKeepSettings(spec: KeepRequest, old: KeepSettings | undefined): KeepSettings {
+  const { expiresRemovals } = old ?? spec.restored ?? { expiresRemovals: true };
+  return { keepMs: chooseKeepMs(spec, old), expiresRemovals };
+}
+
+/** Combines the settings of several targets, so that no past expires earlier than before. */
+export function findLongestKeep(all: readonly KeepSettings[]): KeepSettings | undefined {
+  const keeping = all.filter(({ keepMs }) => keepMs);
+  if (keeping.length === 0) return undefined;
+  const keepMs = Math.max(...keeping.map(({ keepMs = 0 }) => keepMs));
+  return { keepMs, expiresRemovals: keeping.every(followsRemovals) };
+}
 
 /** Returns the `keepMs` to store. An existing target changes only on an explicit request. */
 export function chooseKeepMs(

@@ -5,6 +5,7 @@ import { bandwidthOf } from "../../../base/bandwidth.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import {
+  keepSettingsOf,
   ownTargets,
   type ReplicationTarget,
   targetsOf,
@@ -40,11 +41,10 @@ export async function captureState(
 ): Promise<CapturedState> {
   const { store, cipher, secrets, mirroring } = context;
   const setup = mirroring && describeSetup(mirroring.dataDir);
-  const { keepMs, expiresRemovals, copiesDeletions, excluded, included } = server;
+  const { copiesDeletions, excluded, included } = server;
   const options = {
     ...bandwidthOf(server),
-    keepMs,
-    expiresRemovals,
+    ...keepSettingsOf(server),
     copiesDeletions,
     excluded,
     included,

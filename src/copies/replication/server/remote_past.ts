@@ -88,7 +88,6 @@ export async function openRemotePast(
 export function pastHooksOf(storage: RemotePast, key: string, keeping: Keeping): PastHooks {
   return {
     nowMs: keeping.nowMs,
-    expiresRemovals: keeping.expiresRemovals,
     record([newest], copy, deleted) {
       const isUnlisted = copy === undefined && newest !== undefined;
       const removed = deleted.map((it) => ({

@@ -14,7 +14,7 @@ import type { ServerHealth } from "../targets/site.ts";
 import { explainOutage, type TargetReport, unknownState } from "../sync/target_report.ts";
 import type { BucketChoice, ServerTarget } from "../targets/server_target.ts";
 import { type DeletedPast, type PastReport, sumPasts } from "../sync/past_report.ts";
-import type { TargetSummary } from "../../../store/rules/replication_targets.ts";
+import { keepSettingsOf, type TargetSummary } from "../../../store/rules/replication_targets.ts";
 
 /**
  * Scripts depend on this type, so fields are added but never changed. The problems replace those of
@@ -85,8 +85,7 @@ export function reportServerTarget(
     state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
     buckets: buckets.length,
     ...(server.isEncrypted && { isEncrypted: true }),
-    keepMs: server.keepMs,
-    expiresRemovals: server.expiresRemovals,
+    ...keepSettingsOf(server),
     past: server.keepMs || pasts.length > 0 ? sumPasts(pasts, deleted) : undefined,
     isSaved: own === "current",
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),

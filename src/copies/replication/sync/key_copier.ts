@@ -22,7 +22,9 @@ import { parseObjectPath } from "../../../store/names.ts";
 import { isRecorder } from "../../../store/quota.ts";
 import {
   findRule,
+  followsRemovals,
   holdsVersions,
+  keepSettingsOf,
   SOURCE_MISSING,
 } from "../../../store/rules/replication_targets.ts";
 import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
@@ -283,9 +285,9 @@ export class KeyCopier {
 
   /** Returns the settings for changing the past now. It places `timing` in the sequence. */
   keepingOf(usage: PastUsage, timing: Timing = {}): Keeping {
-    const { target: { keepMs = 0, expiresRemovals }, holds } = this.#context;
+    const { target, holds } = this.#context;
     const { clock, readClock } = holds;
-    const settings = { keepMs, expiresRemovals, readClock, manifest: this.manifest };
+    const settings = { keepMs: 0, ...keepSettingsOf(target), readClock, manifest: this.manifest };
     return { ...placeTiming(clock, timing), ...settings, nowMs: clock.nowMs, usage };
   }
 
@@ -371,7 +373,7 @@ export class KeyCopier {
       ? { ...this.keepingOf(usage, timing), isWrite, isLost }
       : undefined;
     // A removal by hand counts as a deletion if it was seen, and if the past keeps its content.
-    const isFollowed = keeping?.expiresRemovals === true && Boolean(timing.changesMs?.length);
+    const isFollowed = followsRemovals(target) && Boolean(timing.changesMs?.length);
     const isGone = isFollowed && isLost === true && !await this.#exists(key);
     // Any other missing file may have been lost, so its copy stays and only the absence is dated.
     if (kind === "missing" && !isGone) return keeping && await this.#recordMissing(key, keeping);

@@ -10,7 +10,7 @@ export interface PastReport {
   /** The number and the total size of the replaced and deleted objects that are saved. */
   readonly objects: number;
   readonly bytes: number;
-  /** The part of `bytes` that has stayed in place, and expires only with `expiresRemovals`. */
+  /** The part of `bytes` that has stayed in place after a removal. */
   readonly removedBytes: number;
   /** The size of all objects and records of the buckets, counted daily and after growth. */
   readonly storedBytes: number;

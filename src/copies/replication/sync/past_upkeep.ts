@@ -5,7 +5,11 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import { DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import type { FolderScope } from "../../../store/folder_tree.ts";
 import { COUNTED_QUEUE } from "../../../store/rules/replication_queue.ts";
-import { findRule } from "../../../store/rules/replication_targets.ts";
+import {
+  findRule,
+  followsRemovals,
+  keepSettingsOf,
+} from "../../../store/rules/replication_targets.ts";
 import { admits, type DailyWindow, windowFor } from "../../../jobs/daily_window.ts";
 import {
   type KeyCopier,
@@ -186,6 +190,7 @@ export class PastUpkeep {
       await this.#walkFolders(old?.folders, changed, keepMs && nowMs - horizonMs, nowMs);
     const record = nextBucketPast(old, {
       origin: storage.origin,
+      ...keepSettingsOf(target),
       keepMs,
       nowMs,
       horizonMs,
@@ -194,7 +199,6 @@ export class PastUpkeep {
       syncedMs: placeReading(clock, progress.syncedMs),
       doubt: clock.doubt,
       hasRecord: found !== undefined,
-      expiresRemovals: target.expiresRemovals,
       servedFolder: storage.holdsPaths ? tree?.findServedFolder(bucket) : undefined,
     });
     if (!isDeepStrictEqual(found, record)) await storage.write(BUCKET_PAST, encodeDocument(record));
@@ -316,7 +320,7 @@ async function recordExtras(
   const record = async (key: string): Promise<void> => {
     const { states: [last] = [], copy } = await findIntactPast(storage, key) ?? {};
     const isRecorded = last !== undefined && last.id === undefined && !last.isUnexplained;
-    const isDue = target.expiresRemovals && isRecorded && findRule(target, key)?.copiesDeletions;
+    const isDue = followsRemovals(target) && isRecorded && findRule(target, key)?.copiesDeletions;
     if ((await store.index.find({ bucket, key }))?.kind === "object") return;
     const keeping = { ...copier.keepingOf(past), isLost: await isCopied(storage, key) };
     const isDeleted = ({ kind, info }: Version) => kind === "object" && stateIdOf(info) === copy;

@@ -7,7 +7,11 @@ import { allObjects } from "../../../store/all_versions.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
-import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
+import {
+  type KeepSettings,
+  keepSettingsOf,
+  type ReplicationTarget,
+} from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import type { PastUsage } from "../past/past_keeper.ts";
 import { loadProgress } from "./progress.ts";
@@ -17,11 +21,10 @@ import {
   findRebuildable,
 } from "../../../jobs/system_record.ts";
 
-export interface RemovedTarget {
+export interface RemovedTarget extends KeepSettings {
   /** The address of the copy. Releases up to 0.8.0 did not record it. */
   readonly url?: string | undefined;
   readonly keepMs: number;
-  readonly expiresRemovals?: boolean | undefined;
   /** The time from which the copy may lack changes. */
   readonly unsentMs: number;
   /** The size of the past at the removal. Releases up to 0.8.0 did not record it. */
@@ -45,7 +48,7 @@ export async function recordRemoval(
   bucket: string,
   target: ReplicationTarget,
 ): Promise<void> {
-  const { id, url, keepMs, expiresRemovals } = target;
+  const { id, url, keepMs } = target;
   if (!keepMs) return;
   const { past, failures } = await loadProgress(store, bucket, target);
   const oldest = await store.index.listEvents(queueOf(bucket, id), 1);
@@ -56,8 +59,8 @@ export async function recordRemoval(
   );
   const edit = (old?: RemovedTarget): RemovedTarget => ({
     url,
+    ...keepSettingsOf(target),
     keepMs,
-    expiresRemovals,
     unsentMs: Math.min(unsentMs, old?.unsentMs ?? Infinity),
     usage: past && { objects: past.objects, bytes: past.bytes },
   });

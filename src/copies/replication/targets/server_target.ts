@@ -11,6 +11,7 @@ import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import {
   findLocalPath,
+  keepSettingsOf,
   type ReplicationTarget,
   targetsOf,
   type TargetSummary,
@@ -141,8 +142,7 @@ export function deriveTarget(
     changedMs: addedMs,
     rules: [{ id: `${id}-all`, priority: 0, prefix: "", copiesDeletions, isEnabled: true }],
     ...(capabilities && { capabilities }),
-    ...(server.keepMs !== undefined && { keepMs: server.keepMs }),
-    ...(server.expiresRemovals && { expiresRemovals: true }),
+    ...keepSettingsOf(server),
     serverTargetId: server.id,
     serverAddedMs: server.addedMs,
   };

@@ -26,7 +26,8 @@ import {
 } from "./server_target.ts";
 import { changeSystemRecord, findRebuildable } from "../../../jobs/system_record.ts";
 import { findRemoval } from "./removed_targets.ts";
-import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
+import { chooseKeepMs, chooseKeepSettings, findLongestKeep } from "../past/retention.ts";
+import type { KeepSettings } from "../../../store/rules/replication_targets.ts";
 
 /** A server-wide target as an administrator describes it. Its one rule has no prefix. */
 export type ServerTargetSpec = TargetSpec & Partial<BucketChoice>;
@@ -86,10 +87,9 @@ export class ServerTargetStore {
       const others = targets.filter((target) => target !== old);
       requireRoom(others, url);
       const options = optionsOf(spec, isDeclared ? undefined : old);
-      const keepMs = chooseKeepMs(spec, old ?? longest);
-      const { expiresRemovals } = old ?? longest ?? spec;
+      const keep = chooseKeepSettings(spec, old ?? longest);
       const addedMs = Math.max(Date.now(), (old?.addedMs ?? 0) + 1);
-      const target = { id, url, sealed, isDeclared, addedMs, keepMs, expiresRemovals, ...options };
+      const target = { id, url, sealed, isDeclared, addedMs, ...keep, ...options };
       return [...others, recoveryKey === undefined ? target : { ...target, isEncrypted: true }];
     });
     return id;
@@ -124,7 +124,7 @@ export class ServerTargetStore {
       const isSame = old?.isDeclared && chooseKeepMs(spec, old) === old.keepMs &&
         isDeepStrictEqual(old, JSON.parse(JSON.stringify({ ...old, ...optionsOf(spec) }))) &&
         (await this.#cipher.decrypt(old.sealed))?.text === credentialsText(wanted);
-      if (!isSame) await this.add({ ...wanted, expiresRemovals: true }, true);
+      if (!isSame) await this.add(wanted, true);
     }
   }
 
@@ -205,16 +205,14 @@ export class ServerTargetStore {
    * Finds the longest past that an earlier target has left at the URL, which must not expire early.
    */
   async #findLongestKeep(url: string): Promise<KeepSettings | undefined> {
-    let keepMs = 0;
-    let expiresRemovals = true;
+    const all: KeepSettings[] = [];
     for (const { name, settings } of await this.#store.listBuckets()) {
       const id = targetIdOf(bucketUrlOf({ url }, name));
       const earlier = targetsOf(settings).find((target) => target.id === id) ??
         await findRemoval(this.#store, name, id);
-      keepMs = Math.max(keepMs, earlier?.keepMs ?? 0);
-      if (earlier?.keepMs && !earlier.expiresRemovals) expiresRemovals = false;
+      if (earlier !== undefined) all.push(earlier);
     }
-    return keepMs > 0 ? { keepMs, expiresRemovals } : undefined;
+    return findLongestKeep(all);
   }
 
   #change(edit: (targets: Targets) => Targets): Promise<void> {

@@ -28,7 +28,8 @@ import {
 } from "./server_target.ts";
 import { findRemoval, recordRemoval } from "./removed_targets.ts";
 import { type AddedRule, byPriority, findOverridden, withRules } from "./rule_changes.ts";
-import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
+import { chooseKeepMs, chooseKeepSettings, type KeepRequest } from "../past/retention.ts";
+import type { KeepSettings } from "../../../store/rules/replication_targets.ts";
 import { requireBucket } from "../../../store/find_object.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
@@ -42,11 +43,8 @@ export interface CredentialCipher {
 }
 
 /** A target as an administrator describes it. */
-export interface TargetSpec extends RemoteTarget, Bandwidth {
-  /** The time for which the past is kept, or 0. See `chooseKeepMs` for the default. */
-  readonly keepMs?: number | undefined;
-  /** The setting of a new target. A known one keeps its own. */
-  readonly expiresRemovals?: boolean | undefined;
+export interface TargetSpec
+  extends RemoteTarget, Bandwidth, Pick<KeepRequest, "keepMs" | "restored"> {
   /**
    * A declared target's `;encrypt`. It is "undecided" if the settings have a recovery key, but do
    * not say whether this target uses it.
@@ -98,19 +96,8 @@ export class TargetStore {
       const rules = withRules(kept, spec.rules, id, others.flatMap(({ rules }) => rules));
       const addedMs = Math.max(nowMs, (old?.changedMs ?? 0) + 1);
       const times = { addedMs, changedMs: addedMs };
-      const keepMs = holdsVersions({ url }) ? chooseKeepMs(spec, old ?? removal) : undefined;
-      const expiresRemovals = keepMs === undefined
-        ? undefined
-        : (old ?? removal ?? spec).expiresRemovals;
-      const access = {
-        url,
-        region,
-        ...bandwidthOf(spec),
-        keepMs,
-        expiresRemovals,
-        sealed,
-        capabilities,
-      };
+      const keep = holdsVersions({ url }) ? chooseKeepSettings(spec, old ?? removal) : {};
+      const access = { url, region, ...bandwidthOf(spec), ...keep, sealed, capabilities };
       return [...others, { id, ...access, isDeclared, rules, ...times }];
     });
     return id;
@@ -190,7 +177,7 @@ export class TargetStore {
     for (const [index, spec] of specs.entries()) {
       const old = targets.find(({ id }) => id === ids[index]);
       if (old === undefined || !await this.#matches(old, spec)) {
-        await this.add(bucket, { ...spec, expiresRemovals: true }, true);
+        await this.add(bucket, spec, true);
       }
     }
     return targets.filter((target) => !isWanted(target)).map(({ url }) => url);

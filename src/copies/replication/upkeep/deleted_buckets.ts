@@ -15,7 +15,7 @@ import { expireKeys } from "../past/expiry.ts";
 import { PAST_MANIFEST } from "../past/past_manifest.ts";
 import { placeRecorded } from "../past/past_clock.ts";
 import { findBucketPast, type PastStorage } from "../past/past_storage.ts";
-import type { KeepSettings } from "../past/retention.ts";
+import type { KeepSettings } from "../../../store/rules/replication_targets.ts";
 import type { Sites, SitesOptions } from "../sites.ts";
 import { type Holds, unexplainedRemoval } from "../targets/holds.ts";
 import { covers, deriveTarget, type ServerTarget } from "../targets/server_target.ts";

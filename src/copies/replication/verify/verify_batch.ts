@@ -9,6 +9,7 @@ import {
   copiesDeletions,
   findRule,
   holdsVersions,
+  keepSettingsOf,
 } from "../../../store/rules/replication_targets.ts";
 import type { DifferenceKind } from "../../../jobs/finding.ts";
 import {
@@ -383,17 +384,18 @@ async function awaitRemovals(open: VerifiedTarget): Promise<void> {
 
 /** Deletes the extra copies of a key. Returns the finding for whatever remains of the key. */
 async function deleteExtra(
-  { store, bucket, destination, target: { keepMs, expiresRemovals } }: OpenTarget,
+  { store, bucket, destination, target }: OpenTarget,
   key: string,
   depth: Depth,
 ): Promise<KeyFinding | undefined> {
+  const { keepMs } = target;
   // The extra copy may be the only content of a state that is due. The next expiry counts it.
   const usage = { objects: 0, bytes: 0 };
   const past = keepMs ? await usePastOf(destination, (it) => findIntactPast(it, key)) : undefined;
   // An expired state needs no record, for which a full target would have no room.
   const isExpired = past?.states.every(({ id }) => id === undefined);
   const keeping = keepMs && !isExpired
-    ? { keepMs, expiresRemovals, nowMs: Date.now(), usage }
+    ? { ...keepSettingsOf(target), keepMs, nowMs: Date.now(), usage }
     : undefined;
   const options = { mayDelete: true, isDeleted: () => true, keeping };
   if (!isKey(key) || (await destination.copy(key, options)).outcome === "kept") {
