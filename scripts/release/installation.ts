@@ -102,7 +102,7 @@ class CommandInstallation implements Installation, AsyncDisposable {
 
   async replaceFrom(url: string, variables: Variables): Promise<void> {
     await remove(`${this.#dir}/data`);
-    await this.run(["replication", "restore", "--all", `--from=${url}`], variables);
+    await this.run(["restore", "--all", "--yes", `--from=${url}`], variables);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

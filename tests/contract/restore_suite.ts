@@ -83,14 +83,10 @@ export async function testRestores(kind: CopyKind, step): Promise<void> {
   }
 
   await step("replication restore gives the latest state", async () => {
-    for (const [at, scope] of ["folder", ...kind.isWhole ? ["--all --detached"] : []].entries()) {
-      // A mirror has no --detached here, and would be continued without it.
-      if (at > 0 && kind.isMirror) continue;
-      await zs3(`replication restore ${scope} ${from} --data-dir=${root}/released${at}`);
-      const path = `${root}/released${at}/folder`;
-      assertLatest(path);
-      if (kind.hasPast) assertEquals(existsSync(`${path}/removed by hand`), false);
-    }
+    await zs3(`replication restore folder ${from} --data-dir=${root}/released`);
+    const path = `${root}/released/folder`;
+    assertLatest(path);
+    if (kind.hasPast) assertEquals(existsSync(`${path}/removed by hand`), false);
   });
 
   await world.start();

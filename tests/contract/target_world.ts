@@ -101,7 +101,10 @@ export async function openTargetWorld({ isDirectory, isWhole, isSealed, line }: 
     async restore() {
       await running.disposeAsync();
       const restored = `${root}/restored`;
-      const words = ["replication", "restore", scope, `--from=${url}`, `--data-dir=${restored}`];
+      const command = scope === "--all"
+        ? ["restore", "--all", "--detached"]
+        : ["replication", "restore", scope];
+      const words = [...command, `--from=${url}`, `--data-dir=${restored}`];
       await Deno.mkdir(restored);
       // An encrypted copy holds the master keys.
       if (!isSealed) {

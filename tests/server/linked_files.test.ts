@@ -284,7 +284,7 @@ for (const kind of ["a mirror", "an S3 copy"]) {
       Deno.mkdirSync(folder);
       const buckets = [`home:dir=${folder}`];
       const words = [`--from=${to}`, `--data-dir=${dataDir}`, `--buckets=${buckets}`];
-      const { output } = await restoreAll(remote, words);
+      const { output } = await restoreAll(remote, [...words, "--detached"]);
       await using restored = await startSource({ dataDir, buckets });
       const member = clientOf(restored.url, ann.keys);
       for (const [path, status] of statuses) {

@@ -289,7 +289,7 @@ function remoteLines(added: AddedTarget, remote: RemoteConfig): (string | false)
     !target.keepMs &&
     (target.copiesDeletions
       ? "deletions are copied, so an object that is deleted here cannot be restored"
-      : "deleted objects stay on the target, and a restore with --before brings them back"),
+      : "deleted objects stay on the target, and a restore with --at brings them back"),
     describeKeep(target.keepMs),
     !isEncrypted && capabilities.hasEncryption === false &&
     "the target does not support SSE-S3, so only zs3 can read the copies of encrypted objects",

@@ -27,7 +27,7 @@ import { EMPTY_DESTINATION, type Writer } from "./plan/task.ts";
 import { withRemovedFolders } from "./removed_folders.ts";
 import { Restore } from "./restore.ts";
 import { claimFolder } from "./served_folders.ts";
-import { type Copy, explainGap, Source } from "./sources/source.ts";
+import { type Copy, Source } from "./sources/source.ts";
 import { Sources } from "./sources/sources.ts";
 import { VersionTasks, type VersionTasksOptions } from "./version_tasks.ts";
 import { type MakeBucket, mergeBucket, openBucket } from "./writers/open_bucket.ts";
@@ -81,7 +81,7 @@ export async function restoreBuckets(
   for (const [index, bucket] of request.buckets.entries()) {
     const { name } = bucket.info;
     if (name === SYSTEM_BUCKET) {
-      const latest = { ...request, atMs: undefined, beforeMs: undefined, isCopyReached };
+      const latest = { ...request, atMs: undefined, isCopyReached };
       await restoreOne({ ...latest, omitsRemoved: false }, bucket, run, { ...totals });
       continue;
     }
@@ -147,7 +147,7 @@ async function restoreOne(
   totals: ImportTotals,
   selectedBytes?: number,
 ): Promise<string | undefined> {
-  const { destination, atMs, beforeMs = Infinity } = request;
+  const { destination, atMs } = request;
   const { account, print } = run;
   const { info, info: { name }, copy, wasServed } = bucket;
   const opened = await openDestination(request, bucket, run, totals);
@@ -170,7 +170,7 @@ async function restoreOne(
         "copy has only from a later time, repeat the restore without --at",
     );
   }
-  if (name !== SYSTEM_BUCKET && (isDryRun || beforeMs < Infinity)) {
+  if (name !== SYSTEM_BUCKET && (isDryRun || atMs !== undefined)) {
     print(`${name}: ${describeWork(restore, planner, run.style)}`);
   }
   const completeAsOf = sources.finish(account, opened.isLater || info.versioning !== undefined);
@@ -210,14 +210,13 @@ async function openDestination(
 
 /** Writes the folders, then the versions, and then the links. */
 async function writeContent(job: BucketJob): Promise<void> {
-  const { request: { omitsRemoved, beforeMs = Infinity }, sources, restore, writer } = job;
-  const isLatest = omitsRemoved && beforeMs === Infinity;
-  const [lastMs, treeMs] = isLatest ? [LATEST_MS, LATEST_MS] : [Infinity, beforeMs];
+  const { request: { omitsRemoved, atMs = Infinity }, sources, restore, writer } = job;
+  const isLatest = omitsRemoved && atMs === Infinity;
+  const [lastMs, treeMs] = isLatest ? [LATEST_MS, LATEST_MS] : [Infinity, atMs];
   let folders: Folders = {};
   const keys = sources.listKeys(async (reader) => {
     folders = reader.record?.folders ?? {};
     printRemarks(job, reader);
-    await checkRecords(job, reader);
     // The later files are restored too, and they need their folders.
     const later = foldersAt(folders, "", lastMs).filter(({ isEmpty }) => job.isLater || !isEmpty);
     await restore.makeEntries(writer, merged(later, foldersAt(folders, "", treeMs)));
@@ -231,24 +230,13 @@ async function writeContent(job: BucketJob): Promise<void> {
 
 /** Says what the copy does not record about a directory that the restore fills. */
 function printRemarks(job: BucketJob, { record, isComplete }: CopyReader): void {
-  const { name, request: { destination, omitsRemoved, beforeMs = Infinity }, run: { print } } = job;
+  const { name, request: { destination, omitsRemoved, atMs = Infinity }, run: { print } } = job;
   if (job.isSurvivor || !destination?.files) return;
   // A first copy may not have written its record yet.
   if (omitsRemoved && isComplete && !record?.keepMs) print(`${name}: ${UNRECORDED}`);
   if (!destination.files.findServed(name)) return;
   if (!job.run.style?.isBrief) print(`${name}: ${UNSEEN_ATTRIBUTES}`);
-  if (predatesLinks(record, beforeMs)) print(`${name}: ${NO_LINKS_RECORDED}`);
-}
-
-/** Enters the gaps and losses that affect `beforeMs`. `Sources.listKeys` checks `atMs`. */
-async function checkRecords(job: BucketJob, { record }: CopyReader): Promise<void> {
-  const { name, request: { atMs, beforeMs = Infinity }, run: { account }, sources } = job;
-  if (atMs !== undefined || beforeMs === Infinity) return;
-  const gap = explainGap(record, beforeMs);
-  if (gap !== undefined) account.add("notVerified", name, gap);
-  for (const { outcome, subject, reason } of await sources.all[0]?.checkRecords(beforeMs) ?? []) {
-    account.add(outcome, subject, reason);
-  }
+  if (predatesLinks(record, atMs)) print(`${name}: ${NO_LINKS_RECORDED}`);
 }
 
 function showProgress(name: string, { view }: ImportRun, totals: ImportTotals): Emit {

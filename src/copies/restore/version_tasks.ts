@@ -71,27 +71,24 @@ export class VersionTasks {
   }
 
   async #select(listed: ListedKey, source: Source, found: KeyReader): Promise<Task[]> {
-    const { sources, bucket, atMs, beforeMs = Infinity } = this.#options;
+    const { sources, bucket, atMs } = this.#options;
     const { key } = listed;
     const then = atMs === undefined ? undefined : await this.#offerState(source, found);
     const { versions, problem, isRemoved, isUnexplained } = await found.listVersions(
-      then?.kind === "absent" ? Infinity : beforeMs,
+      then?.kind === "absent" ? Infinity : atMs ?? Infinity,
     );
-    let offers = versions.map((version): Offer => {
-      if (version.kind === "marker") return version;
-      // The record of an earlier time may lack a later file, which would get the usual mode.
-      const isLater = then ? then.kind !== "object" : version.info.modifiedMs > beforeMs;
-      return source.offerObject(version, isLater ? Infinity : beforeMs);
-    });
+    // The record of an earlier time may lack a later file, which would get the usual mode.
+    const recordMs = then?.kind === "object" ? atMs : undefined;
+    let offers = versions.map((version): Offer =>
+      version.kind === "marker" ? version : source.offerObject(version, recordMs ?? Infinity)
+    );
     if (this.#hasFiles) await this.#adopt(offers);
     if (then?.kind === "missing" && then.outcome === "leftOut" && this.#beginsLater(source)) {
       if (offers[0]?.kind === "object" && !isRemoved) this.unreached++;
       return this.#toTasks(key, [then]);
     }
     const last: Task[] = [];
-    if (then === undefined && beforeMs < Infinity && bucket.versioning === undefined) {
-      offers = await undoOverwrite(source, found, beforeMs, offers);
-    } else if (then?.kind !== "object") {
+    if (then?.kind !== "object") {
       // A copy without a past records no removals, so a surviving folder is the only evidence.
       const isGone = source.reader?.record?.keepMs ? isRemoved : this.#options.isSurvivor;
       if (isRemoved && offers[0]?.kind === "marker") offers.unshift(REMOVED);
@@ -204,19 +201,6 @@ export class VersionTasks {
     const { destination, bucket } = this.#options;
     return await destination?.store.index.find({ bucket: bucket.name, key });
   }
-}
-
-/** Returns the object from before that time for `--before`. A later key stays as it is. */
-async function undoOverwrite(
-  source: Source,
-  found: KeyReader,
-  beforeMs: number,
-  latest: Offer[],
-): Promise<Offer[]> {
-  const state = await found.at(beforeMs).catch((error) => source.explain(error));
-  if (state.kind === "object") return [source.offerObject(state, beforeMs)];
-  if (state.kind === "absent" || !source.reader?.record?.keepMs) return latest;
-  return [state.kind === "missing" ? state : source.explainNotKept(state, beforeMs), ...latest];
 }
 
 function isSameWrite({ info }: ObjectOffer, other: Offer | undefined): boolean {

@@ -166,11 +166,6 @@ export const COMMAND_TABLE = {
         flags: ["from", ...DATA, ...PEERS, ...REMOTE, "recovery-key"],
         dataDir: "creates",
       },
-      {
-        usage: "restore --all --from=SOURCE",
-        flags: ["all", "from", "detached", "before", ...DATA, ...PEERS, ...REMOTE, "recovery-key"],
-        dataDir: "creates",
-      },
       { usage: "accept [BUCKET]", flags: ["only"] },
       { usage: "erase BUCKET/PATH", flags: ["dry-run", "yes"] },
       { usage: "expire BUCKET", flags: ["to"] },

@@ -30,11 +30,6 @@ export interface RemoteConfig {
 /** Returns undefined without `--all`. Throws UsageError. */
 export function parseWholeServer(settings: Settings) {
   if (settings.value("all") !== true) return undefined;
-  const before = settings.value("before");
-  const beforeMs = before === undefined ? undefined : Date.parse(before);
-  if (before !== undefined && (!/^\d{4}-\d\d-\d\d/.test(before) || Number.isNaN(beforeMs))) {
-    throw new UsageError("--before needs a time such as 2026-05-01T12:00Z");
-  }
   const at = settings.value("at");
   const atMs = at === undefined ? undefined : parsePastTime(at, Date.now());
   return {
@@ -42,11 +37,9 @@ export function parseWholeServer(settings: Settings) {
     included: parseBucketNames(settings, "include"),
     takesOver: settings.value("take-over") ?? false,
     ...(settings.value("encrypt") && { encrypts: true }),
-    isDetached: settings.value("detached") === true || before !== undefined,
+    isDetached: settings.value("detached") ?? false,
     isDryRun: settings.value("dry-run") ?? false,
-    beforeMs,
-    // `--at` extends `--before` to the current versions and to mirrors.
-    ...(atMs !== undefined && { atMs, beforeMs: atMs }),
+    ...(atMs !== undefined && { atMs }),
   };
 }
 
@@ -60,9 +53,8 @@ export function parseBucketNames(
 }
 
 /** Describes a target that is a directory, which has no credentials. */
-function parseMirror(path: string, settings: Settings, mayDetach: boolean): RemoteConfig {
-  for (const name of ["remote-region", "detached", "before", "encrypt"] as const) {
-    if (name === "detached" && mayDetach) continue;
+function parseMirror(path: string, settings: Settings): RemoteConfig {
+  for (const name of ["remote-region", "encrypt"] as const) {
     if (settings.find(name) !== undefined) throw new UsageError(`a directory has no --${name}`);
   }
   if (settings.value("deletions") === false) {
@@ -130,7 +122,7 @@ export function parseRemote(
   const namesCopy = isOfflineRestore || use === "replication add" || use === "replication restore";
   if (!isRemoteImport && !namesCopy) return undefined;
   if (namesCopy && isPath(url)) {
-    return parseMirror(settings.value(flag) ?? "", settings, isOfflineRestore);
+    return parseMirror(settings.value(flag) ?? "", settings);
   }
   if (bucket !== undefined && settings.value("take-over")) {
     throw new UsageError("--take-over needs --all, or a target that is a directory");

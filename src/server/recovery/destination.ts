@@ -16,7 +16,6 @@ import type { ImportDestination } from "../../jobs/import_contract.ts";
 import { ReplacedObjects } from "../../copies/import/replaced_objects.ts";
 import type { RemoteTarget } from "../../copies/remote/remote_bucket.ts";
 import type { Replication } from "../../copies/replication/replication.ts";
-import type { ServerSelection } from "../../copies/restore/plan/restore_contract.ts";
 import { FileIndex } from "../../standalone/file_index.ts";
 import {
   BucketPlaces,
@@ -120,12 +119,6 @@ export function refuseForeignFolders(config: Config): void {
 /** Returns whether the command creates the successor of a lost server, which inherits its disks. */
 export function isSuccession({ command, wholeServer }: Config): boolean {
   return command === "restore" && wholeServer?.isDetached === false;
-}
-
-/** Returns the options that depend on the command. `--before` asks for what was removed. */
-export function modeOf(config: Config): Pick<ServerSelection, "isSuccession" | "omitsRemoved"> {
-  const omitsRemoved = config.command === "restore" || config.wholeServer?.beforeMs === undefined;
-  return { isSuccession: isSuccession(config), omitsRemoved };
 }
 
 /**

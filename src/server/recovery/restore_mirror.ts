@@ -42,7 +42,7 @@ import {
 } from "../../copies/restore/served_folders.ts";
 import { hasModes, withPrivateOwners } from "./backup_access.ts";
 import { continueCopies } from "./continue_copies.ts";
-import { isSuccession, modeOf, type NamedCopy, type OwnCopy } from "./destination.ts";
+import { isSuccession, type NamedCopy, type OwnCopy } from "./destination.ts";
 import { openMirror } from "./open_mirror.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 import { updateFolders } from "../../copies/replication/past/bucket_past.ts";
@@ -114,7 +114,7 @@ export async function restoreMirror(
   if (bucket === undefined) config = adoptSetup?.({ ...setup?.value, folders }) ?? config;
   // This names the entries of the directory that are not objects.
   await openStandaloneSource(mirror.store, path, run.account, bucket);
-  const request = { buckets, atMs, beforeMs: atMs, ...modeOf(config) };
+  const request = { buckets, atMs, isSuccession: isSuccession(config), omitsRemoved: true };
   await requireServerSpace(config, request);
   const onUnreadable = (reason: string): void => run.account.add("notVerified", from, reason);
   const saved = bucket === undefined ? await readMirroredChanges(mirror.store, onUnreadable) : [];

@@ -50,7 +50,7 @@ import { checkCompleteness } from "../../copies/restore/sources/completeness.ts"
 import { openServerCopy } from "../../copies/restore/sources/remote_copies.ts";
 import type { Copy } from "../../copies/restore/sources/source.ts";
 import { matchBucket } from "../../copies/restore/writers/open_bucket.ts";
-import { modeOf, type NamedCopy } from "./destination.ts";
+import { isSuccession, type NamedCopy } from "./destination.ts";
 import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { requireServerSpace } from "./server_space.ts";
@@ -64,7 +64,7 @@ import { readSavedKeys } from "../../copies/replication/format/saved_keys.ts";
 interface Context extends ImportDestination {
   readonly state: ServerState;
   readonly run: ImportRun;
-  /** Whether existing users and settings are replaced, which only `--before` asks for. */
+  /** Whether existing users and settings are replaced, which only `--at` asks for. */
   readonly isRollback: boolean;
 }
 
@@ -75,17 +75,17 @@ export async function restoreServer(
 ): Promise<ImportTotals> {
   const { keyPairs, cluster, dataDir, encryptionKeys } = config;
   const target = { ...named, url: normalizeUrl(named.url) };
-  const request = { ...config.wholeServer, ...modeOf(config) };
-  const { atMs, beforeMs, isDetached } = request;
+  const request = { ...config.wholeServer, isSuccession: isSuccession(config), omitsRemoved: true };
+  const { atMs, isDetached } = request;
   const secrets = new ConfiguredSecrets(keyPairs, cluster?.clusterSecret);
   const cipher = new SecretCipher(keyPairs, cluster?.clusterSecret);
   using root = new RemoteBucket(target);
   await root.features();
   const owner = await findOwner(root);
-  const retained = await readRetainedVersions(root, beforeMs ?? Infinity);
+  const retained = await readRetainedVersions(root, atMs ?? Infinity);
   await refuseWrongKey(root);
   if (!isDetached && !root.isSealed && isSealedOwner(owner)) throw new StartError(KEY_NEEDED);
-  const saved = await findState(root, target.url, beforeMs ?? Infinity, secrets, run);
+  const saved = await findState(root, target.url, atMs ?? Infinity, secrets, run);
   const state = atMs === undefined
     ? saved
     : await withLaterState(saved, root, target.url, secrets, run);
@@ -95,11 +95,11 @@ export async function restoreServer(
   config = adoptSetup?.({ ...state.setup, folders }) ?? config;
   const openBucket = (name: string): RemoteBucket =>
     new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root });
-  const checked = { root, state: { ...saved, openBucket }, atMs: beforeMs };
+  const checked = { root, state: { ...saved, openBucket }, atMs };
   await checkCompleteness({ ...checked, scope: "server" }, run.account);
   const withCopy = (bucket: SavedBucket): CopiedBucket => {
     const url = bucketUrlOf(target, bucket.info.name);
-    const selection = { bucket: bucket.info.name, path: "", atMs: beforeMs };
+    const selection = { bucket: bucket.info.name, path: "", atMs };
     const open: Copy["open"] = (cleanup) => {
       const remote = cleanup.use(openBucket(bucket.info.name));
       return openServerCopy({ root, remote, bucket, options: state.options }, selection, retained);
@@ -121,7 +121,7 @@ export async function restoreServer(
   await restoreMasterKeys(config, await readSavedKeys(root));
   await reviveSystemBucket(destination);
   const { store } = destination;
-  const context = { ...destination, state, run, isRollback: beforeMs !== undefined };
+  const context = { ...destination, state, run, isRollback: atMs !== undefined };
   for (const { info } of state.buckets) {
     await inheritBucket(destination, withReplication(info), request.isSuccession);
   }

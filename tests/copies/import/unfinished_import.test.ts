@@ -71,7 +71,7 @@ Deno.test("a server starts after its interrupted restore has been accepted once"
   const { stderr } = await runProgram(["backup", `--data-dir=${job.dataDir}`, `--to=${backup}`]);
   assertStringIncludes(stderr, "the backup is incomplete");
   await assertRejects(() => startSource({ dataDir: backup }), Error, "has not finished");
-  const restore = ["replication", "restore", "--all", `--from=${backup}`, `--data-dir=${backup}2`];
+  const restore = ["restore", "--all", "--detached", `--from=${backup}`, `--data-dir=${backup}2`];
   assertStringIncludes((await runProgram(restore, job.environment)).stderr, "has not finished");
   const accepted = await runProgram([...restore, "--accept-incomplete-import"], job.environment);
   assertEquals(accepted.code, 0, accepted.stdout + accepted.stderr);

@@ -176,7 +176,7 @@ for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
     }
     assertEquals(await world.listKeys(), []);
 
-    const before = `--before=${new Date(beforeMs).toISOString()}`;
+    const before = `--at=${new Date(beforeMs).toISOString()}`;
     assertMatch((await world.restore("then", before, "--detached")).output, COMPLETE);
     const restored = await world.start("then");
     assertEquals(await readAnswers(restored.url, ADMIN), expected);
@@ -186,7 +186,7 @@ for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
     await restored.must("DELETE", "/photos/2023/c");
 
     // A successor makes the hidden copy whole again.
-    const flags = [before.replace("--before", "--at"), `--data-dir=${world.temp.path}/heir`];
+    const flags = [before, `--data-dir=${world.temp.path}/heir`];
     const { output } = await world.run(
       "restore",
       "--all",

@@ -188,8 +188,8 @@ Deno.test("no restore or import destroys content that exists nowhere else", asyn
   };
   const importing = ["import", `--from=${target.url}/photos`];
   const commands = {
-    mirror: ["replication", "restore", "--all", `--from=${mirror}`],
-    server: ["replication", "restore", "--all", "--detached", `--from=${target.url}/copy`],
+    mirror: ["restore", "--all", "--detached", `--from=${mirror}`],
+    server: ["restore", "--all", "--detached", `--from=${target.url}/copy`],
     bucket: ["replication", "restore", "photos", `--from=${target.url}/photos`],
     import: importing,
   };

@@ -330,9 +330,8 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     await settle();
   });
 
-  await t.step("--before creates no empty folder of a later time", async () => {
-    const before = start.replace("--at", "--before");
-    await zs3(`replication restore --all ${before} --from=${url}/copy --data-dir=${dir}/then`);
+  await t.step("--at creates no empty folder of a later time", async () => {
+    await zs3(`restore --all --detached ${start} --from=${url}/copy --data-dir=${dir}/then`);
     assertEquals(["touched", "later"].map((it) => existsSync(`${dir}/then/disk/${it}`)), [
       true,
       false,

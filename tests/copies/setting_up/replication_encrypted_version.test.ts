@@ -27,7 +27,8 @@ Deno.test("a deleted encrypted version is kept when an earlier one becomes curre
 
   const dataDir = `${temp.path}/restored`;
   const { code, output } = await restoreAll(target, [
-    ...[`--from=${target.url}/copy`, `--data-dir=${dataDir}`, `--before=${before.toISOString()}`],
+    ...[`--from=${target.url}/copy`, `--data-dir=${dataDir}`, `--at=${before.toISOString()}`],
+    "--detached",
   ]);
   assertEquals(code, 0, output);
   await using restored = await startSource({ dataDir });

@@ -83,7 +83,7 @@ Deno.test(
     await source.close();
     for (const name of ["keeps", "deletes", "mirror"]) {
       const from = name === "mirror"
-        ? [`--from=${mirror}`]
+        ? [`--from=${mirror}`, "--detached"]
         : [`--from=${target.url}/${name}`, "--detached"];
       const dataDir = `${temp.path}/${name}`;
       const words = [...from, `--data-dir=${dataDir}`];

@@ -126,7 +126,7 @@ async function openMirrored(init: Partial<BucketInit> = {}, limits?) {
     async restore() {
       await this.restart();
       const to = `--data-dir=${root}/${crypto.randomUUID()}`;
-      return await runInProcess(["replication", "restore", "--all", `--from=${path}`, to]);
+      return await runInProcess(["restore", "--all", "--detached", `--from=${path}`, to]);
     },
     /** Returns the differences as "kind key". */
     async verify() {

@@ -65,7 +65,7 @@ function iamOf(server: { url: string }) {
   return { admin, addUser: (name: string) => makeUserAs(admin, endpoint, name, allow("s3:*")) };
 }
 
-Deno.test("a bucket and a user that were deleted by mistake are restored with --before", async () => {
+Deno.test("a bucket and a user that were deleted by mistake are restored with --at", async () => {
   await using world = await openWorld();
   const source = await world.start("source", { buckets: ["docs", "reused"] });
   const { admin, addUser } = iamOf(source);
@@ -95,17 +95,20 @@ Deno.test("a bucket and a user that were deleted by mistake are restored with --
   assertEquals(await readAnswers(now.url, ADMIN), await readAnswers(source.url, ADMIN));
   assertEquals((await now.status()).serverTargets, undefined);
 
-  assertMatch((await world.restore("then", [`--before=${before}`])).output, /: no problems/);
+  // The later bucket is the only thing that such a restore must leave out.
+  const report = /^reused: a later bucket has this name too.*: 1 problem/ms;
+  const flags = [`--at=${before}`, "--detached"];
+  assertMatch((await world.restore("then", flags)).output, report);
   assertEquals(await readAnswers((await world.start("then")).url, ADMIN), expected);
 
   await source.close();
-  assertMatch((await world.restore("source", [`--before=${before}`])).output, /: no problems/);
+  assertMatch((await world.restore("source", flags)).output, report);
   const undone = await world.start("source");
   assertEquals(await readAnswers(undone.url, ADMIN), expected);
   await undone.settle();
 });
 
-Deno.test("--before leaves out the delete markers that were added since then", async () => {
+Deno.test("--at leaves out the delete markers that were added since then", async () => {
   await using world = await openWorld();
   const source = await world.start("source", { buckets: ["docs", "suspended"] });
   await source.must("PUT", "/docs?versioning", VERSIONING);
@@ -121,7 +124,10 @@ Deno.test("--before leaves out the delete markers that were added since then", a
   for (const path of ["/docs/a", "/suspended/a"]) await source.must("DELETE", path);
   await source.settle();
 
-  assertMatch((await world.restore("then", [`--before=${before}`])).output, /: no problems/);
+  assertMatch(
+    (await world.restore("then", [`--at=${before}`, "--detached"])).output,
+    /: no problems/,
+  );
   assertEquals(await readAnswers((await world.start("then")).url, ADMIN), expected);
 });
 
@@ -410,11 +416,11 @@ Deno.test("the options of --all are refused where they have no effect", () => {
   const cases = [
     ["add photos --all", "usage"],
     ["add photos --exclude=a --to=https://example.com/b", "--exclude is a flag of"],
-    ["remove --all --detached", "--detached is a flag of"],
+    ["remove --all --detached", "--detached"],
     ["verify --all --take-over", "--take-over is a flag of"],
     ["add --all --exclude=A_B --to=https://example.com/b", "needs bucket names"],
     ["add --all --prefix=a --to=https://example.com/b", "not of replication add --all"],
-    ["restore --all --before=yesterday --from=https://example.com/b", "needs a time"],
+    ["restore --all --from=https://example.com/b", "usage"],
   ];
   const environment = { ZS3_REMOTE_ACCESS_KEY: "a", ZS3_REMOTE_SECRET_KEY: "b" };
   for (const [words, message] of cases) {

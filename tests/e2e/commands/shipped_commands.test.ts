@@ -262,8 +262,11 @@ async function testReplication(
   await zs3.run("replication remove photos");
   await testRecoveryKey(zs3, `${targetUrl}/sealed`);
   await server.stop();
-  const commands = copies.map(([scope, from]) => `replication restore ${scope} --from=${from}`);
-  commands.push(`restore --all --detached --from=${dir}/mirror`);
+  const commands = copies.map(([scope, from]) =>
+    `${
+      scope === "--all" ? "restore --all --detached" : `replication restore ${scope}`
+    } --from=${from}`
+  );
   await zs3.run(`restore photos --from=${targetUrl}/photos --to=${dir}/plain`);
   assertEquals(read(`${dir}/plain/beach`), TEXT);
   for (const [index, line] of [...commands, `import --from=${targetUrl}/photos`].entries()) {

@@ -19,7 +19,7 @@ const IMPORT = "import --from=https://s3.test";
 const REMOTE = "--remote-access-key=key --remote-secret-key=longsecret";
 const REPLICATE = `replication add photos --to=https://s3.test/copy ${REMOTE}`;
 const ADD_ALL = `replication add --all --to=https://s3.test/copy ${REMOTE}`;
-const RESTORE_ALL = `replication restore --all --from=https://s3.test/copy ${REMOTE}`;
+const RESTORE_ALL = `restore --all --from=https://s3.test/copy ${REMOTE}`;
 
 /** A non-default value for each setting, and the other arguments that the setting requires. */
 const SAMPLES: Record<string, readonly [value: string | number | true, context?: string]> = {
@@ -137,7 +137,6 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "include": ["builds", ADD_ALL],
   "take-over": [true, ADD_ALL],
   "detached": [true, RESTORE_ALL],
-  "before": ["2026-05-01T12:00Z", RESTORE_ALL],
   "read": [true, "replication verify photos"],
   "remote-session-token": ["token", REPLICATE],
   "size": ["1G", "cache create builds"],
@@ -162,6 +161,9 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "ignore-unknown": [true, "nodes remove a:1"],
   "timeout": ["2h", "replication wait"],
 };
+
+/** The released flags that no longer exist. The manual's page on upgrades has their replacements. */
+const REMOVED = ["before"];
 
 const OPERANDS: Record<string, readonly string[]> = {
   alert: ["test"],
@@ -226,6 +228,7 @@ const { spellings, defaults, commands } = RELEASED;
 Deno.test("every released setting takes effect in each of its spellings", async () => {
   await using temp = await TempDir.make();
   for (const [name, all] of Object.entries(spellings)) {
+    if (REMOVED.includes(name)) continue;
     assert(name in SAMPLES, `add a sample value for ${name}`);
     const expected = await configWith(temp.path, name, `--${name}`);
     assertEquals(expected.withoutEffect, [], name);

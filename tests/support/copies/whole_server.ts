@@ -89,9 +89,9 @@ export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) 
   };
 }
 
-/** Runs `zs3 replication restore --all` with the administrator's credentials. */
+/** Runs `zs3 restore --all` with the administrator's credentials. */
 export function restoreAll(target: OtherServer, words: readonly string[], environment = {}) {
-  return runInProcess(["replication", "restore", "--all", ...words], {
+  return runInProcess(["restore", "--all", "--yes", ...words], {
     ...remoteCredentials(target),
     ZS3_ACCESS_KEY: ADMIN.accessKeyId,
     ZS3_SECRET_KEY: ADMIN.secretAccessKey,

@@ -17,16 +17,14 @@ export interface Selection {
 
 /** The options of a restore into a data directory. */
 export interface ServerSelection {
-  /** The time since which deletions and changes of users and settings are undone. */
-  readonly beforeMs?: number | undefined;
-  /** The time whose objects become current again. */
+  /** The time whose objects, users and settings become current again. */
   readonly atMs?: number | undefined;
   /** Whether the restored server gets no replication targets. */
   readonly isDetached?: boolean;
   readonly isDryRun?: boolean;
   /** Whether the served folders are those of the lost server, whose files must stay. */
   readonly isSuccession: boolean;
-  /** Whether the files that were removed by hand stay out. `--before` returns them. */
+  /** Whether the files that were removed by hand stay out. */
   readonly omitsRemoved: boolean;
 }
 

@@ -89,11 +89,6 @@ export const COMMAND_FLAGS = {
   "detached": {
     help: "Leave out all replication targets, as a trial restore should.",
   },
-  "before": {
-    help:
-      "Undo the deletions, the overwrites in buckets without versioning, and the changes of users and settings since this time, such as 2026-05-01T12:00Z. It implies --detached.",
-    placeholder: "TIME",
-  },
   "at": {
     help:
       'Time to return to, such as 3h, "yesterday 18:00", monday or 2026-05-01T12:00Z. Without it, only missing and damaged files are restored.',
