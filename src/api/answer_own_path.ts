@@ -20,6 +20,14 @@ export function yieldsToBucket(state: ServerState, rawPath: string): boolean {
   return endpoint === undefined || endpoint.yieldsToBucket === true;
 }
 
+/** Makes the request's errors `{"error": MESSAGE, "code": CODE}`, with S3's code and status. */
+export function useJsonErrors({ raw, progress }: Exchange): void {
+  progress.replyToError = (error) => {
+    const init = { status: statusOf(error), headers: headersOf(error) };
+    return jsonReply(raw, { error: errorMessage(error), code: error.code }, init);
+  };
+}
+
 /** `handle` is the server's handler, for requests that an endpoint makes on its caller's behalf. */
 export function answerOwnPath(
   state: ServerState,
@@ -28,12 +36,8 @@ export function answerOwnPath(
   handle: Handler,
 ): Promise<Reply> {
   const { services, admin } = state;
-  const { raw, progress } = exchange;
   const cluster = admin?.cluster;
   const endpoint = findEndpoint(state, rawPath);
-  if (endpoint === undefined || endpoint.hasJsonErrors) {
-    progress.replyToError = (error) => jsonError(raw, error);
-  }
   if (endpoint === undefined) throw cluster?.isPeerPath(rawPath) ? onlyPost() : noSuchEndpoint();
 
   const configured = admin?.keyring ?? services.keyring;
@@ -79,9 +83,4 @@ async function answerEndpoint(endpoint: Endpoint, request: OwnRequest): Promise<
 
 function onlyPost(): S3Error {
   return new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
-}
-
-function jsonError(raw: Request, error: S3Error): Reply {
-  const init = { status: statusOf(error), headers: headersOf(error) };
-  return jsonReply(raw, { error: errorMessage(error) }, init);
 }

@@ -40,7 +40,6 @@ export interface Endpoint extends Traits {
   readonly run: (request: OwnRequest) => Promise<unknown>;
 }
 
-/** The differences between endpoints that clients of earlier releases rely on. */
 interface Traits {
   /** The operation's name in the log and the metrics. */
   readonly name: EndpointName;
@@ -48,8 +47,6 @@ interface Traits {
   readonly onlyWith?: "cluster" | "testing";
   /** Marks an endpoint that is unavailable until its node has joined the cluster. */
   readonly needsStore?: true;
-  /** Marks an endpoint whose errors are `{"error": MESSAGE}` instead of S3's XML. */
-  readonly hasJsonErrors?: true;
   /** Marks a path that addresses an object under the host name of a bucket. */
   readonly yieldsToBucket?: true;
 }
@@ -74,11 +71,11 @@ const SCRAPER: Permission = (request) =>
   operator.mayScrape(present(request.state.admin).operator, request.raw) ||
   localOr(ADMIN, SEND_TOKEN)(request);
 
-const NODE = { onlyWith: "cluster", hasJsonErrors: true } as const;
+const NODE = { onlyWith: "cluster" } as const;
 const STORE = { needsStore: true, yieldsToBucket: true } as const;
-const CACHE: Traits = { name: "ChangeCache", ...STORE, hasJsonErrors: true };
-const RESTORE: Traits = { name: "Restore", ...STORE, hasJsonErrors: true };
-const REPLICATION: Traits = { name: "Replication", hasJsonErrors: true, yieldsToBucket: true };
+const CACHE: Traits = { name: "ChangeCache", ...STORE };
+const RESTORE: Traits = { name: "Restore", ...STORE };
+const REPLICATION: Traits = { name: "Replication", yieldsToBucket: true };
 const TESTING: Traits = { name: "Testing", onlyWith: "testing", yieldsToBucket: true };
 
 export const ENDPOINTS: readonly Endpoint[] = [
@@ -139,8 +136,6 @@ export const ENDPOINTS: readonly Endpoint[] = [
     name: "SafeToStop",
     ...NODE,
   }),
-  row("POST", "nodes/remove", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
-  // `zs3 nodes remove` calls this path, also that of the previous release.
   row("POST", "nodes/drain", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
   row("GET", "nodes/removal", ADMIN, ofNode(node.readRemoval), { name: "RemoveNode", ...NODE }),
   row("POST", "nodes/confirm", COMMAND, ofNode(node.confirm), { name: "ConfirmCluster", ...NODE }),

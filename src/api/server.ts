@@ -41,7 +41,13 @@ import type { SqsUpstream } from "./localstack/sqs/sqs_upstream.ts";
 import { isLocalBucketHost } from "./local_hosts.ts";
 import { isObjectRequest, isProbe } from "./shared_paths.ts";
 import type { ServerOptions, ServerState } from "./server_state.ts";
-import { answerOwnPath, OWN_PREFIX, yieldsToBucket, ZIP_PATH } from "./answer_own_path.ts";
+import {
+  answerOwnPath,
+  OWN_PREFIX,
+  useJsonErrors,
+  yieldsToBucket,
+  ZIP_PATH,
+} from "./answer_own_path.ts";
 import { withAddressingHint } from "./addressing_hint.ts";
 import { SHARE_PREFIX } from "./auth/shared_link.ts";
 import { answerS3 } from "./answer_s3.ts";
@@ -133,11 +139,13 @@ async function dispatchSqs(
 }
 
 /** Throws AccessDenied, except for load balancers and nodes, which may use any name. */
-function refuseForeignHost(state: ServerState, { raw, requestId, progress }: Exchange): void {
+function refuseForeignHost(state: ServerState, exchange: Exchange): void {
+  const { raw, requestId, progress } = exchange;
   const request = openIncomingRequest(raw, requestId);
   if (isProbe(request) || isPeerRequest(state, raw)) return;
   // The clients of IAM and STS need the error in their own format.
   if (request.rawPath === "/") progress.address = { kind: "service" };
+  if (request.rawPath.startsWith(OWN_PREFIX)) useJsonErrors(exchange);
   throw foreignHost();
 }
 
@@ -163,6 +171,7 @@ async function answerOtherApi(state: ServerState, exchange: Exchange): Promise<R
     return await (await import("./share/answer_link.ts")).answerLink(state, exchange);
   }
 
+  if (isOwnPath) useJsonErrors(exchange);
   // A bucket's CORS rules do not apply here, so one check covers all routes. The console's form for
   // a ZIP file hides its origin. That form only starts a download, and each object is checked.
   const isHarmless = url.rawPath === ZIP_PATH || isHealthCheck({ method: raw.method, ...url });

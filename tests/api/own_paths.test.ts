@@ -57,7 +57,18 @@ Deno.test("every endpoint refuses other methods, and is logged under its name", 
 
 Deno.test("a single server has no endpoints of a node", async () => {
   const { status, text } = await (await openTestServer()).as("admin")("GET", "/_zs3/peers");
-  assertEquals([status, JSON.parse(text)], [404, { error: "There is no such admin endpoint." }]);
+  assertEquals([status, JSON.parse(text)], [404, {
+    error: "There is no such admin endpoint.",
+    code: "NoSuchKey",
+  }]);
+});
+
+Deno.test("every endpoint reports an error as JSON, with S3's code", async () => {
+  const send = (await openNode()).as("admin");
+  for (const { path } of ENDPOINTS) {
+    const { status, text } = await send("PUT", `/_zs3/${path}`, COMMAND);
+    assertEquals(Object.keys(JSON.parse(text)), ["error", "code"], `${path}: ${status}`);
+  }
 });
 
 Deno.test("a repair needs an object and an explicit choice", async () => {

@@ -9,6 +9,7 @@ import { parseConfig } from "../../src/server/config/config.ts";
 import { makeCertificate } from "../support/services/certificate.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
+import { startSource } from "../support/copies/whole_server.ts";
 
 const openssl = findTool("openssl", ["version"]);
 
@@ -68,5 +69,21 @@ Deno.test("a command prints a rejection without the escapes of its format", asyn
     const config = parseConfig(["status", "--host=127.0.0.1", `--port=${server.addr.port}`], {});
     const rejection = await assertRejects(() => callAdminEndpoint(config, "GET", "/_zs3/status"));
     assertEquals(rejection.message.split("rejected the request: ")[1], expected);
+  }
+});
+
+Deno.test("a command without credentials says so, whichever endpoint it calls", async () => {
+  await using temp = await TempDir.make();
+  await using server = await startSource({ dataDir: temp.path });
+  const config = parseConfig(
+    ["status", "--host=127.0.0.1", `--port=${new URL(server.url).port}`],
+    {},
+  );
+  for (const path of ["/_zs3/status", "/_zs3/replication"]) {
+    await assertRejects(
+      () => callAdminEndpoint(config, "GET", path),
+      Error,
+      "this command has none",
+    );
   }
 });

@@ -127,10 +127,11 @@ async function ask(
   const base = config.endpoint ?? baseUrl(config, config.port);
   const { status, text } = response;
   if (status === 200) return response;
+  const error = readError(text);
   const message = config.usesDefaultKeys && config.endpoint === undefined &&
-      text.includes("<Code>InvalidAccessKeyId<")
+      error.code === "InvalidAccessKeyId"
     ? "it has its own credentials, and this command has none (for the systemd service, use sudo)."
-    : oneLine(readErrorMessage(text) || `status ${status}`);
+    : oneLine(error.message || `status ${status}`);
   // Any credentials may share, and a link must not get more permissions than it needs.
   const advice = status === 403 && config.endpoint === undefined && config.command !== "share"
     ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
@@ -139,12 +140,15 @@ async function ask(
   throw new StartError(rejection, { cause: status });
 }
 
-/** Returns the message of an error in the format of S3, of IAM or of an admin endpoint. */
-function readErrorMessage(text: string): string | undefined {
+/** Parses an error in the format of S3, of IAM or of an admin endpoint. */
+function readError(text: string): Record<"code" | "message", string | undefined> {
   const root = unlessThrown(S3Error, () => parseXml(new TextEncoder().encode(text), "Error"));
-  if (root !== undefined) return (root.all("Error")[0] ?? root).all("Message")[0]?.text;
-  const error: unknown = unlessThrown(SyntaxError, () => JSON.parse(text))?.error;
-  return typeof error === "string" ? error : undefined;
+  if (root !== undefined) {
+    const error = root.all("Error")[0] ?? root;
+    return { code: error.all("Code")[0]?.text, message: error.all("Message")[0]?.text };
+  }
+  const { code, error } = unlessThrown(SyntaxError, () => JSON.parse(text)) ?? {};
+  return { code, message: typeof error === "string" ? error : undefined };
 }
 
 /**

@@ -170,7 +170,7 @@ for (const [method, target, status, error, allow] of REFUSED) {
     const response = await send(method, target);
     assertEquals([response.status, response.headers.get("allow")], [status, allow ?? null]);
     assertEquals(response.headers.get("content-type"), "application/json");
-    assertEquals(await response.json(), { error });
+    assertEquals((await response.json()).error, error);
     assertEquals([view.asked, faults], [[], []]);
   });
 }
@@ -208,7 +208,7 @@ for (const [who, { hostname, hasOwnKeys, message }] of Object.entries(STRANGERS)
 
 Deno.test("a node is removed by an administrator's command, not by a web page", async () => {
   const { view, send } = await openNode();
-  const target = `/_zs3/nodes/remove?node=${encodeURIComponent(OTHER.address)}`;
+  const target = `/_zs3/nodes/drain?node=${encodeURIComponent(OTHER.address)}`;
   assertEquals((await send("GET", target)).status, 405);
   assertEquals((await send("POST", target)).status, 403);
   const headers = { "x-zs3-command": "1" };

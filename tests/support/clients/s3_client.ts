@@ -241,7 +241,7 @@ async function readReply(response: Response): Promise<Reply> {
   const text = new TextDecoder().decode(bytes);
   const code = text.includes("<Error>")
     ? texts(text, "Code")[0]
-    : /^\{"Code":"(\w+)"/.exec(text)?.[1];
+    : /(?:^\{"Code|^\{"error".*"code)":"(\w+)"/.exec(text)?.[1];
   return { status: response.status, headers: response.headers, bytes, text, code };
 }
 

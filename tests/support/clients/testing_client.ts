@@ -33,20 +33,6 @@ async function call(
   if (response.ok) return JSON.parse(text);
   const reason = response.status === 404
     ? "the server was not started with --testing"
-    : findMessage(text) ?? `status ${response.status}`;
+    : JSON.parse(text).error;
   throw new Error(reason);
-}
-
-const ENTITIES: Readonly<Record<string, string>> = {
-  "&amp;": "&",
-  "&lt;": "<",
-  "&gt;": ">",
-  "&quot;": '"',
-  "&apos;": "'",
-};
-
-/** Returns the message of an S3 error document. */
-function findMessage(document: string): string | undefined {
-  return /<Message>([^<]*)</.exec(document)?.[1]
-    ?.replace(/&\w+;/g, (entity) => ENTITIES[entity] ?? entity);
 }

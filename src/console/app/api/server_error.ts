@@ -7,10 +7,13 @@ import { parseXml, textOf } from "./xml.ts";
 export class ServerError extends Error {
   /** The S3 error code, or "Unreachable" if there was no response. */
   readonly code: string;
+  /** The status of an admin endpoint's error, which `hasCode` matches too. */
+  readonly status: string | undefined;
 
-  constructor(code: string, message: string) {
+  constructor(code: string, message: string, status?: string) {
     super(message);
     this.code = code;
+    this.status = status;
   }
 }
 
@@ -45,23 +48,28 @@ export async function toServerError(cause: unknown): Promise<unknown> {
 
 /** Parses an error response. `text` is XML from S3 or IAM, or JSON from an admin endpoint. */
 export function errorOf(text: string, status: number): ServerError {
-  // The code of a JSON error, and of the empty response to a HEAD request, is its status.
+  // The code of the empty response to a HEAD request is its status.
   const fallback = `The server returned status ${status}.`;
   try {
     if (!text.startsWith("<")) {
-      return new ServerError(String(status), JSON.parse(text).error ?? fallback);
+      const { code = String(status), error = "" } = JSON.parse(text);
+      // NoSuchKey also stands for an unknown endpoint, which the advice would misdescribe.
+      const message = code === "NoSuchKey" ? error : advise(code, error);
+      return new ServerError(code, message || fallback, String(status));
     }
     const document = parseXml(text);
     const root = document.getElementsByTagName("Error")[0] ?? document;
     const code = textOf(root, "Code");
-    const sent = textOf(root, "Message");
-    // The advice must not replace a message that names the permission, the setting or a password.
-    const isSpecific = code === "AccessDenied" ? sent !== DENIED : /\bpasswords?\b/.test(sent);
-    const message = isSpecific ? sent : ADVICE[code] ?? sent;
-    return new ServerError(code, message || fallback);
+    return new ServerError(code, advise(code, textOf(root, "Message")) || fallback);
   } catch {
     return new ServerError(String(status), fallback);
   }
+}
+
+/** Returns the advice for a code, unless the message names a permission, a setting or a password. */
+function advise(code: string, sent: string): string {
+  const isSpecific = code === "AccessDenied" ? sent !== DENIED : /\bpasswords?\b/.test(sent);
+  return isSpecific ? sent : ADVICE[code] ?? sent;
 }
 
 /** Returns an error's message, with this server's port in the commands that it advises. */
@@ -71,5 +79,6 @@ export function messageOf(error: unknown): string {
 
 /** Returns whether `error` is a ServerError with one of the given codes. */
 export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
-  return error instanceof ServerError && codes.includes(error.code);
+  return error instanceof ServerError &&
+    codes.some((it) => it === error.code || it === error.status);
 }
