@@ -47,9 +47,14 @@ async function openWorld(isServed = true) {
   const folders = new Map(isServed ? [[BUCKET, { path: folder, isReadOnly: false }]] : []);
   const store = stack.use(await openFileStore({ dataDir, folders, files, durability: "strict" }));
   if (!isServed) await createBucket(store, BUCKET);
-  await Promise.all(KEYS.map((key) => put(store, key, "old")));
+  const infos = await Promise.all(KEYS.map((key) => put(store, key, "old")));
   await store.index.tree.flush();
-  return Object.assign(world, { files, store, [Symbol.asyncDispose]: () => stack.disposeAsync() });
+  return Object.assign(world, {
+    files,
+    store,
+    infos,
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  });
 }
 
 /** Runs `action` once, before the first file operation that `matches`. */
@@ -85,6 +90,12 @@ for (const [name, change] of Object.entries(CHANGES)) {
     });
     assertEquals(await changeAll((key) => change(store, key)), []);
     assertEquals(readdirSync(folder, { recursive: true }), ["album"]);
+    const retriesMs = [];
+    world.before = (call, path) => {
+      if (call === "sync" && path === `${folder}/album`) retriesMs.push(performance.now());
+    };
+    await until(() => retriesMs.length >= 2, "two retries");
+    assert(retriesMs[1] - retriesMs[0] > 500, "the journal retries without a pause");
     Deno.removeSync(folder, { recursive: true });
     Deno.renameSync(`${root}/unplugged`, folder);
     await until(async () => {
@@ -120,16 +131,14 @@ for (const [name, change] of Object.entries(CHANGES)) {
 }
 
 const RESTORES = {
-  replaces: (store, info) => store.rewrite(info, undefined, bodyOf("old"), {}),
-  removes: (store, info) => store.delete(at(info.key), {}, { by: "restore" }),
+  replaces: (store, info) => store.rewrite(info, undefined, bodyOf("old"), { ifMatch: info.etag }),
+  removes: (store, info) => store.delete(at(info.key), { ifMatch: info.etag }, { by: "restore" }),
 };
 
 for (const [name, restore] of Object.entries(RESTORES)) {
   Deno.test(`the owner's edit wins while a batch of a restore ${name} files`, async () => {
     await using world = await openWorld();
-    const { root, folder, store } = world;
-    const infos = new Map();
-    for (const key of KEYS) infos.set(key, await store.head(at(key)));
+    const { root, folder, store, infos } = world;
     let waiting = [];
     // The batch's other keys have been committed by then, and only their files remain to change.
     const isMidBatch = (call, path) => {
@@ -144,7 +153,7 @@ for (const [name, restore] of Object.entries(RESTORES)) {
       Deno.writeTextFileSync(`${folder}/${waiting[0]}`, "the owner's");
       Deno.linkSync(`${folder}/${waiting[1]}`, `${root}/snapshot`); // This is no edit.
     });
-    const restored = await changeAll((key) => restore(store, infos.get(key)));
+    const restored = await changeAll((key) => restore(store, infos[KEYS.indexOf(key)]));
     assertEquals(KEYS.filter((key) => !restored.includes(key)), [waiting[0]]);
     assertEquals(await readText(store, waiting[0]), "the owner's");
   });

@@ -174,7 +174,7 @@ export class StoreDisks implements Disposable {
     const last = this.#prefetches.get(path);
     if (last && last.bytes >= bytes && performance.now() < last.untilMs) return last.done;
     const done = disk.prefetch(root, path, bytes)
-      .then(() => void (prefetch.untilMs = performance.now() + PREFETCHED_MS));
+      .finally(() => prefetch.untilMs = performance.now() + PREFETCHED_MS);
     const prefetch: Prefetch = { bytes, done, untilMs: Infinity };
     this.#prefetches.set(path, prefetch);
     return done;

@@ -364,7 +364,7 @@ export class Journal {
 
   #settleSoon(): void {
     if (this.#settleTimer !== undefined || this.#isClosing) return;
-    const delay = this.#hasSettleBacklog() && this.#settler.failure === undefined
+    const delay = this.#hasSettleBacklog() && !this.#settler.isBlocked
       ? 0
       : this.#materializer.hasFailed
       ? MATERIALIZE_RETRY_MS
@@ -390,7 +390,7 @@ export class Journal {
     while (settler.size > 0 && (this.#hasSettleBacklog() || settler.isQuiet) && !this.#isClosing) {
       const before = settler.size;
       await settler.settleBatch();
-      if (settler.failure !== undefined && settler.size >= before) break;
+      if (settler.isBlocked && settler.size >= before) break;
     }
     const unwritten = this.#materializer.hasFailed ? "some files cannot be written" : undefined;
     this.#options.loops?.noteRun("settling the journal", settler.failure ?? unwritten);

@@ -59,6 +59,7 @@ export class Settler {
   /** The entries of served folders whose requests wait for them, by disk. */
   readonly #awaited = new WeakMap<Disk, Batches<JournalEntry, void>>();
   #failure: string | undefined;
+  #hasLostDisk = false;
 
   constructor(options: SettlerOptions) {
     this.#options = options;
@@ -72,6 +73,11 @@ export class Settler {
   /** The reason why settling fails. It is cleared when the affected entries have settled. */
   get failure(): string | undefined {
     return this.#failure;
+  }
+
+  /** Whether entries have failed to settle, so that an immediate retry would be in vain. */
+  get isBlocked(): boolean {
+    return this.#failure !== undefined || this.#hasLostDisk;
   }
 
   /** Whether no entry has been added recently. */
@@ -225,6 +231,7 @@ export class Settler {
     }
     for (const [materialized, error] of failed) {
       this.#requeue(materialized);
+      this.#hasLostDisk ||= error === LOST_DISK;
       // A missing or stalled disk reports its own state.
       if (error === LOST_DISK || tree.disks.of(materialized.entry.bucket).channel.isStalled) {
         continue;
@@ -232,7 +239,9 @@ export class Settler {
       if (this.#failure === undefined) onFault("syncing files to disk", error);
       this.#failure = systemReason(error);
     }
-    if (this.#unsettled.size === 0) this.#failure = undefined;
+    if (this.#unsettled.size > 0) return;
+    this.#failure = undefined;
+    this.#hasLostDisk = false;
   }
 
   /**
