@@ -1,5 +1,6 @@
 /** Chooses among the sources of one bucket. Each is asked only for what the nearer ones lack. */
 
+import { pollIfDue } from "../../../base/async/concurrency.ts";
 import { ScratchSet } from "../../../base/disk/scratch_set.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { allVersions, infoOf } from "../../../store/all_versions.ts";
@@ -230,6 +231,7 @@ export class Sources implements AsyncDisposable {
     } else objects = await compareFiles(store, bucket, folder, atMs, add);
     const keys = new Set<string>();
     for await (const key of changed.values()) {
+      await pollIfDue(); // Cached lookups need no I/O, and would keep other requests waiting.
       if (keys.size < LOOKUPS_MAX) keys.add(key);
       const mayBeCounted = key.startsWith(folder) &&
         await tree?.mayExist({ bucket, key }) !== false;
@@ -307,6 +309,7 @@ async function compareFiles(
   let objects = 0;
   for await (const [entry] of allVersions(store, bucket, { prefix, skipsHashing: true })) {
     if (entry === undefined) continue;
+    await pollIfDue();
     const info = infoOf(entry);
     const isObject = entry.kind === "object";
     if (isObject) objects++;
