@@ -166,9 +166,11 @@ async function answerOtherApi(state: ServerState, exchange: Exchange): Promise<R
     ? hostBucket !== undefined && yieldsToBucket(state, url.rawPath)
     : admin?.cluster?.isReady() !== false && await isObjectRequest(raw, hostBucket, services.store);
   if (isObject) return await answerS3(state, exchange, false);
+  const handle: Handler = (raw, info) =>
+    respond(state, raw, info, createRequestIds(services.random)());
   if (url.rawPath.startsWith(SHARE_PREFIX)) {
     // The token takes the place of the next check, which would refuse a shared page's stylesheet.
-    return await (await import("./share/answer_link.ts")).answerLink(state, exchange);
+    return await (await import("./share/answer_link.ts")).answerLink(state, exchange, handle);
   }
 
   if (isOwnPath) useJsonErrors(exchange);
@@ -181,11 +183,7 @@ async function answerOtherApi(state: ServerState, exchange: Exchange): Promise<R
     refuseForeignPage(request, cors, state.websiteDomains, { isForBucket: false });
   }
 
-  if (isOwnPath) {
-    const handle: Handler = (raw, info) =>
-      respond(state, raw, info, createRequestIds(services.random)());
-    return await answerOwnPath(state, exchange, url.rawPath, handle);
-  }
+  if (isOwnPath) return await answerOwnPath(state, exchange, url.rawPath, handle);
   if (isHealthCheck({ method: raw.method, ...url })) {
     exchange.progress.operation = "Health";
     return await state.health.answer({ method: raw.method, ...url });

@@ -74,6 +74,10 @@ export const LIMITS = {
   clockSkewMsMax: 15 * 60_000,
   presignedExpiresSecondsMax: 604_800,
   sharedLinkSecondsMax: 365 * 86_400, // a link that the server signs cannot be revoked on its own
+  // A shared folder's page is sorted in memory. It ends with the list page that reaches a limit.
+  sharedPageEntriesMax: 10_000,
+  sharedPageCharsMax: 512 * KiB,
+  sharedExpiryChecksMax: 65_000, // the keys whose expiry is compared with that of a new link
   signedChunkBytesMin: 8 * KiB, // applies to every chunk except the last
   chunkHeaderBytesMax: 1 * KiB,
   trailerBytesMax: 16 * KiB,

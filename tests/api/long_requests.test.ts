@@ -4,7 +4,7 @@ import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { assert, assertEquals } from "@std/assert";
 import { packTar } from "modern-tar";
 import { ACTION_RESULT, findReferences } from "../../src/api/cache/action_result.ts";
-import { EntryNames } from "../../src/api/console/entry_names.ts";
+import { EntryNames } from "../../src/api/s3/zip/entry_names.ts";
 import { BUCKET, openBucketServer } from "../support/clients/uploads.ts";
 
 const keysOf = (count, levels) => Array.from({ length: count }, (_, n) => "a/".repeat(levels) + n);

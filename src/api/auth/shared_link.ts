@@ -24,6 +24,8 @@ export interface CreatedLink {
   readonly expires: string;
   /** Whether the credentials expire before the requested time, and the link with them. */
   readonly isShortened: boolean;
+  /** The time at which a lifecycle rule expires the first file, if that precedes `expires`. */
+  readonly filesExpire?: string;
 }
 
 /** The start of a link's path. The token follows, and then a path within the folder. */

@@ -1,7 +1,8 @@
-/** Answers `GET /_zs3/share/TOKEN/PATH` with an object, or with the list of a folder. */
+/** Answers `GET /_zs3/share/TOKEN/PATH` with an object, or with a folder's list or ZIP file. */
 
 import { STATUS_CODE } from "@std/http/status";
 import { accessDenied, ignoreCodes, S3Error } from "../../base/errors.ts";
+import type { Handler } from "../../base/http/http_port.ts";
 import {
   findQuery,
   type IncomingRequest,
@@ -18,7 +19,8 @@ import type { Exchange } from "../s3/request_log.ts";
 import { isSandboxed, refuseServiceWorker, sandboxObject } from "../s3/web_pages.ts";
 import { errorPage } from "../s3/website/error_page.ts";
 import type { ServerState } from "../server_state.ts";
-import { folderPage, PAGE_PARAMETER } from "./folder_page.ts";
+import { folderPage, PAGE_PARAMETER, readFolderList, ZIP_PARAMETER } from "./folder_page.ts";
+import { answerFolderZip } from "./folder_zip.ts";
 import { verifyLink } from "./link_token.ts";
 import {
   asPlainRead,
@@ -42,7 +44,12 @@ const PAGE_HEADERS: ReplyHeaders = {
   "content-security-policy": "default-src 'none'; style-src 'unsafe-inline'",
 };
 
-export async function answerLink(state: ServerState, exchange: Exchange): Promise<Reply> {
+/** `handle` is the server's own request handler. */
+export async function answerLink(
+  state: ServerState,
+  exchange: Exchange,
+  handle: Handler,
+): Promise<Reply> {
   const { services } = state;
   const { raw, info, requestId, progress } = exchange;
   progress.operation = "Share";
@@ -65,7 +72,7 @@ export async function answerLink(state: ServerState, exchange: Exchange): Promis
   progress.cors = await decideCors(call);
   const reply = segments.length === 0
     ? redirectToFolder(sent)
-    : await answerPath(state, exchange, { call, sent }, parsePath(caller.link, segments));
+    : await answerPath(state, exchange, { call, sent, handle }, parsePath(caller.link, segments));
   Object.assign(reply.headers, LINK_HEADERS);
   return reply;
 }
@@ -74,6 +81,7 @@ interface Visit {
   readonly call: LinkCall;
   /** The request with its query. */
   readonly sent: IncomingRequest;
+  readonly handle: Handler;
 }
 
 /** Returns the key or the folder that the segments after the token name. */
@@ -89,7 +97,7 @@ async function answerPath(
   visit: Visit,
   path: string,
 ): Promise<Reply> {
-  const { call, sent } = visit;
+  const { call, sent, handle } = visit;
   const { link } = call.caller;
   if (!isFolderPath(path)) {
     return await answerObject(exchange, call, path).catch(async (error) => {
@@ -103,6 +111,10 @@ async function answerPath(
   if (!isFolderPath(link.path)) throw notShared();
   const index = await findIndex(call, path);
   if (index !== undefined) return await answerObject(exchange, call, index);
+  if (findQuery(sent, ZIP_PARAMETER) !== undefined) {
+    const { rawPath } = sent;
+    return await answerFolderZip(state, exchange, { call, folder: path, rawPath, handle });
+  }
   return await state.replies.list(
     { kind: "anonymous" },
     `link ${link.bucket}`,
@@ -126,8 +138,8 @@ async function answerList(
 ): Promise<Reply> {
   progress.operation = "ListObjectsV2";
   const position = findQuery(sent, PAGE_PARAMETER);
-  const page = await listSharedFolder(call, folder, position ? parseToken(position) : undefined);
-  const body = sent.method === "HEAD" ? null : folderPage(call.caller.link, folder, page);
+  const list = await readFolderList(call, folder, position ? parseToken(position) : undefined);
+  const body = sent.method === "HEAD" ? null : folderPage(call.caller.link, folder, list);
   return new Reply(body, { headers: { ...PAGE_HEADERS } });
 }
 

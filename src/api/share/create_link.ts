@@ -13,6 +13,7 @@ import { openSession, sealSession } from "../iam/session_token.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import { authorizeRead } from "../s3/authorize.ts";
 import type { Services } from "../s3/call.ts";
+import { findFirstExpiry } from "./first_expiry.ts";
 import { type LinkSigner, signLink } from "./link_token.ts";
 import {
   asPlainRead,
@@ -45,16 +46,19 @@ export async function createLink(
   const issuedMs = services.clock.now();
   const wanted = { bucket, path, issuedMs, expiresMs: issuedMs + seconds * 1000 };
   const request = asPlainRead({ ...sent, method: "HEAD" });
-  const start = await findStart({ caller: { ...caller, link: wanted }, request, services });
+  const call = { caller: { ...caller, link: wanted }, request, services };
+  const start = await findStart(call);
 
   const dataKey = await services.identities.store.requireDataKey();
   const signer = chooseSigner(caller, sent, { services, dataKey, expiresMs: wanted.expiresMs });
   const expiresMs = Math.min(wanted.expiresMs, signer.expiresMs ?? Infinity);
   const token = signLink({ ...wanted, expiresMs }, signer, dataKey);
+  const firstExpiryMs = await findFirstExpiry(call, expiresMs);
   return {
     path: `${SHARE_PREFIX}${token}/${encodeURIComponent(start)}`,
     expires: new Date(expiresMs).toISOString(),
     isShortened: expiresMs < wanted.expiresMs,
+    ...(firstExpiryMs !== undefined && { filesExpire: new Date(firstExpiryMs).toISOString() }),
   };
 }
 

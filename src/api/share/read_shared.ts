@@ -6,12 +6,13 @@ import { LIMITS } from "../../base/limits.ts";
 import { findObject } from "../../store/find_object.ts";
 import { withStoredKey } from "../../store/minio_origin.ts";
 import { checkKey, isKey } from "../../store/names.ts";
-import type { ListPage, ListPosition } from "../../store/object_store.ts";
+import type { ListEntry, ListPage, ListPosition } from "../../store/object_store.ts";
 import { isShared, type LinkCaller } from "../auth/shared_link.ts";
 import type { ObjectOperation } from "../protocol/operation.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { authorize } from "../s3/authorize.ts";
 import type { Services } from "../s3/call.ts";
+import { FILE_TIME } from "../s3/file_times.ts";
 import { concealLinks } from "../s3/listing/listed_links.ts";
 import { getObject, headObject } from "../s3/objects/get_object.ts";
 
@@ -27,10 +28,19 @@ export const INDEX_NAME = "index.html";
 /** The headers that select features of S3, and credentials, which may be those of a proxy. */
 const IGNORED_HEADERS = /^(?:x-amz-|x-minio-|x-zs3-|authorization$)/;
 
-/** Removes S3's headers, and the query, in which pages put values for their own scripts. */
+/**
+ * Removes S3's headers, and the query, in which pages put values for their own scripts. Only the
+ * request for a file's date remains, which the entries of a ZIP file need.
+ */
 export function asPlainRead(request: IncomingRequest): IncomingRequest {
   const headers = new Map([...request.headers].filter(([name]) => !IGNORED_HEADERS.test(name)));
-  return { ...request, headers, hasMinioHeaders: false, query: [], rawQuery: "" };
+  const query = request.query.filter(({ name }) => name === FILE_TIME);
+  return { ...request, headers, hasMinioHeaders: false, query, rawQuery: "" };
+}
+
+/** Gives one of many decisions its own budget of policy steps, as if it were a request. */
+export function asOwnRequest(call: LinkCall, query = call.request.query): LinkCall {
+  return { ...call, request: { ...call.request, query, effort: { left: LIMITS.policyStepsMax } } };
 }
 
 /** Returns the key of a folder's `index.html`, or undefined if it has none. */
@@ -73,13 +83,22 @@ export async function listSharedFolder(
   const query = Object.entries({ prefix, "delimiter": "/", "max-keys": String(limit) })
     .map(([name, value]) => ({ name, value }));
   const operation = { kind: "bucket", name: "ListObjectsV2", bucket: link.bucket } as const;
-  await authorize(operation, "list", { ...call, request: { ...call.request, query } });
+  await authorize(operation, "list", asOwnRequest(call, query));
   const page = await store.list(link.bucket, { prefix, delimiter: "/", after, limit });
   if (page.entries.length === 0 && page.next === undefined && after.kind === "start") {
     throw new S3Error("NoSuchKey", { message: "The folder is empty or does not exist." });
   }
   const shown = await concealLinks(call, page.entries);
   return { ...page, entries: page.entries.filter((entry, index) => entry === shown[index]) };
+}
+
+export function pathOfEntry(entry: ListEntry): string {
+  return entry.kind === "prefix" ? entry.prefix : entry.object.key;
+}
+
+/** Returns the last name in a folder's path, or the bucket's name if there is none. */
+export function folderNameOf(bucket: string, folder: string): string {
+  return folder.split("/").at(-2) || bucket;
 }
 
 export function notShared(): S3Error {

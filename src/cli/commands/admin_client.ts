@@ -36,6 +36,7 @@ interface ServerResponse {
   /** The scheme, host and port that answered. */
   readonly url: string;
   readonly status: number;
+  readonly headers?: IncomingMessage["headers"];
   readonly text: string;
   readonly stream?: AsyncIterable<string>;
 }
@@ -238,7 +239,7 @@ export async function send(
   if (options.isStreamed && response.statusCode === 200) return { status: 200, text: "", stream };
   let text = "";
   for await (const piece of stream) text += piece;
-  return { status: response.statusCode ?? 0, text };
+  return { status: response.statusCode ?? 0, headers: response.headers, text };
 }
 
 /** Recognizes Node's codes for a failed verification, such as DEPTH_ZERO_SELF_SIGNED_CERT. */

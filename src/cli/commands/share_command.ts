@@ -20,10 +20,8 @@ interface Wanted extends KeyAddress {
   readonly seconds: number;
 }
 
-interface Link {
+interface Link extends Pick<CreatedLink, "expires" | "filesExpire"> {
   readonly url: string;
-  /** The end of the link, in ISO 8601. */
-  readonly expires: string;
 }
 
 /** The shortest lifetime of the probe, which must not expire on its way to the server. */
@@ -46,6 +44,7 @@ export async function share(config: Config, print: Print, warn: Print): Promise<
     ? await presignLink(config, pair, wanted)
     : await requestLink(config, wanted, warn);
   print(config.check.isJson ? JSON.stringify(link) : link.url);
+  if (link.filesExpire !== undefined) warn(describeExpiry(target, link.filesExpire));
   if (config.serverUrl === undefined) address.warnings.forEach(warn);
 }
 
@@ -68,14 +67,14 @@ function parseTarget({ operands: [operand = ""], isForced }: Config): KeyAddress
 async function requestLink(config: Config, wanted: Wanted, warn: Print): Promise<Link> {
   const { bucket, key, seconds, origin } = wanted;
   const creating = postCommand<CreatedLink>(config, "share", { bucket, path: key, seconds });
-  const { path, expires, isShortened } = await creating.catch((error) => {
+  const { path, expires, isShortened, filesExpire } = await creating.catch((error) => {
     const status = error instanceof StartError ? error.cause : undefined;
     // A 404 can also come from a server that has no such endpoint.
     if (status !== 403 && !(status === 404 && /does not exist/.test(error.message))) throw error;
     throw new StartError(describeRefusal(status, wanted));
   });
   if (isShortened) warn(`the link expires at ${expires}, when its credentials do`);
-  return { url: origin + path, expires };
+  return { url: origin + path, expires, ...(filesExpire && { filesExpire }) };
 }
 
 async function presignLink(config: Config, pair: KeyPair, wanted: Wanted): Promise<Link> {
@@ -94,13 +93,26 @@ async function presignLink(config: Config, pair: KeyPair, wanted: Wanted): Promi
     return url;
   };
   // The probe is presigned too, because a policy can refuse links and admit signed headers.
-  const { status } = await sendToServer(config, path, async ({ href }) => {
+  const { status, headers } = await sendToServer(config, path, async ({ href }) => {
     const url = await presign("HEAD", href, Math.max(seconds, PROBE_SECONDS_MIN));
     return { url, method: "HEAD", headers: {} };
   });
   if (status !== 200) throw new StartError(describeRefusal(status, wanted));
   const url = await presign("GET", origin + path, seconds);
-  return { url: url.href, expires: new Date(Date.now() + seconds * 1000).toISOString() };
+  const end = new Date(Date.now() + seconds * 1000);
+  const [, date = ""] = /expiry-date="([^"]+)"/.exec(`${headers?.["x-amz-expiration"]}`) ?? [];
+  const expiry = new Date(date);
+  return {
+    url: url.href,
+    expires: end.toISOString(),
+    ...(expiry < end && { filesExpire: expiry.toISOString() }),
+  };
+}
+
+function describeExpiry({ bucket, key }: KeyAddress, time: string): string {
+  const name = `${bucket}/${key}`;
+  const loss = isFolderPath(key) ? `files in ${name} from ${time} on` : `${name} at ${time}`;
+  return `a lifecycle rule deletes ${loss}, before the link expires`;
 }
 
 function describeRefusal(status: number, { bucket, key }: KeyAddress): string {

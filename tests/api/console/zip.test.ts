@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { EntryNames } from "../../../src/api/console/entry_names.ts";
+import { EntryNames } from "../../../src/api/s3/zip/entry_names.ts";
 import { TimeSlice } from "../../../src/base/async/concurrency.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { openTestServer } from "../../support/clients/s3_client.ts";

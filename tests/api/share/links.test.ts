@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { addMember } from "../../../src/api/access/member_users.ts";
 import { RequestGate } from "../../../src/api/admission/request_gate.ts";
+import { LIMITS } from "../../../src/base/limits.ts";
 import {
   administrator,
   allow,
@@ -145,17 +146,75 @@ Deno.test("a folder without index.html is a list, in which names stay text", asy
   assertEquals((await follow(path)).sort(), names.toSorted());
 });
 
-Deno.test("a long list has several pages", async () => {
+Deno.test("a list is sorted across S3's pages, and a longer one has several pages", async () => {
   const { server, admin, create, get } = await openWorld();
-  const put = (n: number) => server.as("admin")("PUT", `/web/many/${1000 + n}`, { body: "" });
-  for (let n = 0; n <= 1000; n++) await put(n);
+  const put = (name: string) => server.as("admin")("PUT", `/web/many/${name}`, { body: "" });
+  const namesIn = ({ text }) => text.match(/(?<=href="\.\/)[^"]*/g);
+  const numbers = Array.from({ length: 1001 }, (_, n) => `${n}`);
+  for (const name of [...numbers, "z/a"]) await put(name);
   const { path } = await create(admin, "many/");
-  const { text } = await get(path);
-  assertEquals(text.match(/<tr>/g).length, 1000);
-  const second = await get(path + /href="(\?[^"]+)"/.exec(text)[1]);
-  assertEquals(second.text.match(/href="[^"]*"/g), ['href="./2000"']);
+  assertEquals(namesIn(await get(path)), ["z/", ...numbers]);
+
+  // These names sort first, and reach the limit of characters within S3's first page.
+  for (let n = 0; n < 600; n++) await put(`${"-".repeat(900)}${n}`);
+  const first = await get(path);
+  assertStringIncludes(first.text, "each is sorted on its own");
+  const second = await get(path + /href="(\?after[^"]+)"/.exec(first.text)[1]);
+  assertEquals([namesIn(first).length, namesIn(second).length], [1000, 602]);
+  assertEquals(new Set([...namesIn(first), ...namesIn(second)]).size, 1602);
   // A position before the folder stays inside it.
   assert(!(await get(`${path}?after=${btoa("ka")}`)).text.includes("secret"));
+});
+
+Deno.test("a folder's ZIP file has only what the link may list and read", async () => {
+  const { promise: completed, resolve: complete } = Promise.withResolvers<void>();
+  const { server, admin, create, get, visit } = await openWorld({ completed });
+  for (const key of ["a.jpg", "b.raw", "day/c.jpg", "private/diary"]) {
+    await admin.s3("PUT", `/web/trip/${key}`, `text of ${key}`);
+  }
+  const Condition = { StringLike: { "s3:prefix": "trip/private/*" } };
+  const user = await makeUser(
+    server,
+    "ann",
+    READ,
+    { Effect: "Deny", Action: "s3:GetObject", Resource: "arn:aws:s3:::web/*.raw" },
+    { Effect: "Deny", Action: "s3:ListBucket", Resource: "*", Condition },
+  );
+  const { path } = await create(user, "trip/");
+  // A browser that resumes a download must not shorten the files in it.
+  const { text, headers } = await get(`${path}?zip`, { range: "bytes=0-3" });
+  assertMatch(headers.get("content-disposition"), /^attachment; .*trip\.zip$/);
+  assertEquals(text.match(/text of [a-z/]+\.[a-z]{3}/g), ["text of a.jpg", "text of day/c.jpg"]);
+  assertStringIncludes(text, '"trip/private/": AccessDenied\n"trip/b.raw": AccessDenied\n');
+  assert(!text.includes("diary"));
+  const reads = server.records.filter(({ operation }) => operation === "GetObject");
+  assertEquals(reads.map(({ key, userName, status }) => [key, userName, status]), [
+    ["trip/a.jpg", "ann", 200],
+    ["trip/b.raw", "ann", 403],
+    ["trip/day/c.jpg", "ann", 200],
+  ]);
+  assertEquals((await get(`${path}private/?zip`)).status, 403);
+  assertEquals((await visit("HEAD", `${path}?zip`)).status, 200);
+  assertEquals((await get(`${(await create(user, "trip/a.jpg")).base}?zip`)).status, 403);
+  // The query of a folder with a page belongs to that page.
+  const report = await create(admin, "report/");
+  assertEquals((await get(`${report.base}?zip`)).text, "text of report/index.html");
+  complete();
+});
+
+Deno.test("a folder beyond the limit of a ZIP file is refused before the download", async () => {
+  const { server, admin, create, get } = await openWorld();
+  const { path } = await create(admin, "report2/");
+  const list = server.store.list.bind(server.store);
+  let listed = 0;
+  server.store.list = async (bucket, query) => {
+    const { entries: [entry] } = await list(bucket, { ...query, after: { kind: "start" } });
+    listed += query.limit;
+    return { entries: Array(query.limit).fill(entry), next: { kind: "key", key: "report2/a" } };
+  };
+  const { status, text } = await get(`${path}?zip`);
+  assertEquals([status, listed], [400, LIMITS.zipEntriesMax + LIMITS.listKeysMax]);
+  assertStringIncludes(text, "Download its subfolders one at a time.");
 });
 
 Deno.test("only a link that works is created", async () => {

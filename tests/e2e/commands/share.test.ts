@@ -7,15 +7,16 @@ import { administrator, endpointOf, sessionOf } from "../../support/clients/acti
 import { exchange } from "../../support/clients/raw_http.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
+import { readZipEntries } from "../../support/zip_entries.ts";
 
 const DEFAULTS = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
 const adminOf = (program) => administrator(endpointOf(program), DEFAULTS);
 
 /** Runs the command in this process, which is cheaper than a child, and returns its output. */
-async function runShare({ url }, line: string): Promise<string> {
+async function runShare({ url }, line: string, warnings = []): Promise<string> {
   const lines = [];
   const config = parseConfig(["share", ...line.split(" "), `--port=${new URL(url).port}`], {});
-  await share(config, (text) => lines.push(text), () => {});
+  await share(config, (text) => lines.push(text), (text) => warnings.push(text));
   return lines.join("\n");
 }
 
@@ -46,6 +47,10 @@ Deno.test("zs3 share on a single server", async (t) => {
       assert([403, 404].includes(await read(link + path)), path);
     }
     assertEquals((await read(link)).match(/(?<=href="\.\/)[^"]+/g), ["a.txt", "inside"]);
+    assertEquals(readZipEntries(await (await fetch(`${link}?zip`)).bytes()), {
+      "a.txt": "text of report/a.txt",
+      "inside": "text of report/a.txt",
+    });
     await assertRejects(() => runShare(first, "web/report/outside --expires=8d"), Error, "may not");
   });
 
@@ -65,6 +70,32 @@ Deno.test("zs3 share on a single server", async (t) => {
     assertMatch(url, /\/_zs3\/share\/[^/?]+\/a\.txt$/);
     assertEquals(await read(url), "text of report/a.txt");
     assertEquals(Math.round((Date.parse(expires) - Date.now()) / 86_400_000), 365);
+  });
+
+  await t.step("the command says if the files expire before the link", async () => {
+    const rule = "<Rule><Status>Enabled</Status><Prefix>report2/hidden/</Prefix>" +
+      "<Expiration><Days>2</Days></Expiration></Rule>";
+    const rules = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
+    assertEquals((await adminOf(first).s3("PUT", "/web?lifecycle", rules)).status, 200);
+    const noteOf = async (line: string) => {
+      const warnings = [];
+      const { filesExpire } = JSON.parse(await runShare(first, `${line} --json`, warnings));
+      return warnings.find((it) => it.includes("lifecycle"))?.replace(filesExpire, "TIME");
+    };
+    const end = ", before the link expires";
+    assertEquals(
+      await noteOf("web/report2/ --expires=7d"),
+      `a lifecycle rule deletes files in web/report2/ from TIME on${end}`,
+    );
+    for (const expires of ["7d", "30d"]) {
+      assertEquals(
+        await noteOf(`web/report2/hidden/b --expires=${expires}`),
+        `a lifecycle rule deletes web/report2/hidden/b at TIME${end}`,
+      );
+    }
+    const lasting = ["report2/", "report2/hidden/b", "report/ --expires=30d"];
+    for (const line of lasting) assertEquals(await noteOf(`web/${line}`), undefined, line);
+    await adminOf(first).s3("DELETE", "/web?lifecycle");
   });
 
   await t.step("nothing is shared by mistake", async () => {

@@ -1,6 +1,6 @@
 /** Names the entries of a ZIP file, so that none collide or leave the target folder. */
 
-import type { TimeSlice } from "../../base/async/concurrency.ts";
+import type { TimeSlice } from "../../../base/async/concurrency.ts";
 
 export class EntryNames {
   /** The folded paths of all entries, sorted. A set of their ancestors could be far larger. */
