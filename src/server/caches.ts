@@ -34,10 +34,11 @@ export async function declareCaches(
 
 export function createCacheView(
   { caches, buckets }: Pick<Config, "caches" | "buckets">,
-  quotas: Pick<Quotas, "findSizeWarning">,
+  quotas: Pick<Quotas, "findSizeWarning" | "report">,
 ): CacheView {
   return {
     findSizeWarning: (name, bytes) => quotas.findSizeWarning(name, bytes),
+    findUsedBytes: (name) => quotas.report().find(({ bucket }) => bucket === name)?.usedBytes,
     findFolder: (name) => buckets.find((bucket) => bucket.name === name)?.folder,
     findDeclaration(name) {
       const { secrets } = caches.find((cache) => cache.name === name) ?? {};

@@ -4,6 +4,7 @@ import type {
   ArtifactBucket,
   ArtifactTerms,
   BucketCredentials,
+  ListedArtifacts,
 } from "../../api/admin/caches/cache_types.ts";
 import { UNSET_ACCOUNT } from "../../api/admin/caches/tool_settings.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
@@ -20,7 +21,7 @@ export async function runArtifacts(config: Config, print: Print, warn: Print): P
   const show = (json: unknown, lines: readonly string[]) =>
     print(config.check.isJson ? JSON.stringify(json) : lines.join("\n"));
   if (config.operands[0] === "list") {
-    const buckets = await postCommand<ArtifactTerms[]>(config, "artifacts/list", {});
+    const buckets = await postCommand<ListedArtifacts[]>(config, "artifacts/list", {});
     show(buckets, listLines(buckets));
     return;
   }
@@ -30,12 +31,13 @@ export async function runArtifacts(config: Config, print: Print, warn: Print): P
   bucket.warnings.forEach(warn);
 }
 
-function listLines(buckets: readonly ArtifactTerms[]): string[] {
+function listLines(buckets: readonly ListedArtifacts[]): string[] {
   if (buckets.length === 0) return [NO_BUCKET];
   return alignColumns([
-    ["bucket", "size", "expiry"],
+    ["bucket", "used", "size", "expiry"],
     ...buckets.map((bucket) => [
       bucket.name,
+      formatBytes(bucket.usedBytes),
       bucket.sizeBytes === null ? "no limit" : formatBytes(bucket.sizeBytes),
       describeExpiry(bucket),
     ]),

@@ -2,7 +2,7 @@
 
 import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { allUploads } from "../../store/all_versions.ts";
+import { allUploads, allVersions } from "../../store/all_versions.ts";
 import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
 import type { Quota } from "../../store/quota.ts";
 
@@ -20,6 +20,16 @@ export async function* measureUploads(
     const { parts = [] } = await listed.catch(ignoreCodes("NoSuchUpload")) ?? {};
     yield [upload.uploadId, parts.reduce((sum, { size }) => sum + size, 0)];
   }
+}
+
+/** Counts the size of all versions and incomplete uploads. */
+export async function measureBucket(store: ObjectStore, bucket: string): Promise<number> {
+  let bytes = 0;
+  for await (const [, partBytes] of measureUploads(store, bucket)) bytes += partBytes;
+  for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
+    bytes += sizeOf(versions);
+  }
+  return bytes;
 }
 
 export function quotaExceeded({ bytes }: Quota, reason?: string): S3Error {

@@ -139,7 +139,9 @@ Deno.test("zs3 artifacts create", async (t) => {
         ["web", 7, "builds/", 1024 ** 2],
       ],
     );
+    assertMatch(await run("list"), /^bucket +used +size .*^web +600(?:\.0)? [kK]B +1\.0 MB /ms);
     await create("web --days=7 --size=off");
+    assertMatch(await run("list"), /^web +600(?:\.0)? [kK]B +no limit /m);
     assertEquals([await put("builds/2"), await admin("GET", "web/releases/2.0")], [200, 200]);
   });
 

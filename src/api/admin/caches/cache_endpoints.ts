@@ -2,6 +2,7 @@
 
 import { invalidArgument } from "../../../base/errors.ts";
 import { shell } from "../../../base/shell.ts";
+import { measureBucket } from "../../../jobs/quotas/bucket_size.ts";
 import { findSpecialNameRule, isOperatorBucketName } from "../../../store/names.ts";
 import { isCache } from "../../../store/quota.ts";
 import { findServedPath } from "../../s3/buckets/eviction_effects.ts";
@@ -13,9 +14,9 @@ import { findPublicAddress, type PublicAddress } from "../public_address.ts";
 import {
   ARTIFACT_DAYS_MAX,
   type ArtifactBucket,
-  type ArtifactTerms,
   type ClearedBatch,
   type CreatedCache,
+  type ListedArtifacts,
   type RemovedBatch,
 } from "./cache_types.ts";
 import { listArtifactBuckets, putArtifactBucket } from "./artifact_bucket.ts";
@@ -104,11 +105,17 @@ export async function createArtifacts(
   };
 }
 
-export function listArtifacts(
-  _view: OperatorView,
-  request: AdminRequest,
-): Promise<ArtifactTerms[]> {
-  return listArtifactBuckets(request.services);
+export async function listArtifacts(
+  { caches }: OperatorView,
+  { services }: AdminRequest,
+): Promise<ListedArtifacts[]> {
+  const listed: ListedArtifacts[] = [];
+  for (const terms of await listArtifactBuckets(services)) {
+    const { name } = terms;
+    const usedBytes = caches.findUsedBytes(name) ?? await measureBucket(services.store, name);
+    listed.push({ ...terms, usedBytes });
+  }
+  return listed;
 }
 
 export async function clear(_view: OperatorView, request: AdminRequest): Promise<ClearedBatch> {

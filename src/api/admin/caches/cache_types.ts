@@ -33,6 +33,8 @@ export interface CacheView {
   /** Returns the setting that applies the cache at every start, if there is one. */
   findDeclaration(name: string): { setting: string; hasSecrets: boolean } | undefined;
   findSizeWarning(name: string, bytes: number): string | undefined;
+  /** Returns the size that a bucket's quota has counted, or undefined if it has not. */
+  findUsedBytes(name: string): number | undefined;
   /** Returns the folder that the configuration serves as this bucket, if there is one. */
   findFolder(name: string): { readonly isReadOnly: boolean } | undefined;
 }
@@ -98,7 +100,7 @@ export interface ArtifactsRequest extends Omit<CacheRequest, "size" | "unused"> 
   readonly size?: string | undefined;
 }
 
-/** An element of the response of `POST /_zs3/artifacts/list`. */
+/** The expiry and the limit of an artifact bucket. */
 export interface ArtifactTerms {
   readonly name: string;
   /** The days until expiry, or null if the bucket's rule was disabled or replaced by hand. */
@@ -110,6 +112,12 @@ export interface ArtifactTerms {
   /** Whether there is a prefix, and no rule expires any key outside it. */
   readonly keepsOthers: boolean;
   readonly sizeBytes: number | null;
+}
+
+/** An element of the response of `POST /_zs3/artifacts/list`. */
+export interface ListedArtifacts extends ArtifactTerms {
+  /** The size of all versions and incomplete uploads, which is what `sizeBytes` limits. */
+  readonly usedBytes: number;
 }
 
 /** The response of `POST /_zs3/artifacts/create`. */
