@@ -101,7 +101,17 @@ export async function manageCaches(t: Deno.TestContext): Promise<void> {
     await visit.sees("This cache does not exist");
   });
 
-  await step("a user who may see the statistics cannot create a cache", async () => {
+  await step("a cache can have a name that is too short for CreateBucket", async () => {
+    await visit.open("#/caches");
+    await visit.press("Create cache");
+    await visit.fill("Name", "ci");
+    await visit.fill("Size", "1M");
+    await visit.press("Create");
+    await visit.sees("The cache ci is ready");
+    await visit.press("Done");
+  });
+
+  await step("a user who may only see the statistics is offered no change", async () => {
     const { keys } = await makeUserAs(root, server, "ops", allow("admin:ServerInfo"));
     const session = { accessKeyId: keys.accessKeyId, secretAccessKey: keys.secretKey };
     await page.evaluate(
@@ -110,11 +120,11 @@ export async function manageCaches(t: Deno.TestContext): Promise<void> {
     );
     await visit.open("#/caches");
     await page.reload();
-    await visit.press("Create cache");
-    await visit.fill("Name", "other");
-    await visit.fill("Size", "1G");
-    await visit.press("Create");
-    await visit.sees("Use the administrator's credentials");
+    await visit.sees("No lookups");
+    assertEquals(await read(".page-head button"), []);
+    await visit.follow("ci");
+    await visit.sees("Try it with curl");
+    assertEquals(await read(".page-head button"), []);
   });
 
   assertEquals(visit.faults, []);

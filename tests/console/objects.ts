@@ -8,10 +8,10 @@ import {
   ListObjectsV2Command,
   PutObjectCommand,
 } from "@aws-sdk/client-s3";
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { existsSync } from "node:fs";
 import { AwsClient } from "../support/clients/aws_client.ts";
-import { ConsoleVisit, stepsOf } from "../support/clients/console_visit.ts";
+import { ConsoleVisit, DESKTOP, stepsOf } from "../support/clients/console_visit.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -195,6 +195,13 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     await visit.sees("holiday/");
   });
 
+  await step("Enter moves the focus to the results of the search that was just typed", async () => {
+    await page.keyboard.press("Backspace");
+    await page.keyboard.press("Backspace");
+    await page.keyboard.type("ello\n");
+    await page.waitForSelector("tbody a[title='hello.txt']:focus");
+  });
+
   await step("a folder and a file are selected and deleted", async () => {
     // A private directory would outlive its last file. A cluster has no directories.
     const directory = `${program.dataDir}/${Bucket}/holiday`;
@@ -207,8 +214,28 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     await visit.sees("Delete 2 entries?");
     await page.locator("dialog button.danger").click();
     await visit.seesNo("holiday/");
+    assertMatch(
+      await page.locator(".notice").map((it) => it.innerText).wait(),
+      /^Deleted \d+ objects/,
+    );
     assertEquals(await keys(), ["hello.txt"]);
     assertEquals(existsSync(directory), false);
+  });
+
+  await step("on a phone, the uploads cover no row, and Sign out is whole", async () => {
+    const boxOf = (selector: string) =>
+      page.$eval(selector, (it) => it.getBoundingClientRect().toJSON());
+    Deno.writeTextFileSync(`${temp.path}/phone.txt`, "a");
+    await upload(`${temp.path}/phone.txt`);
+    await page.locator(".uploads button").wait();
+    await page.focus(".uploads button"); // The focus keeps the finished uploads on the screen.
+    await visit.sees("2 entries");
+    for (const width of [390, 320]) {
+      await page.setViewport({ width, height: 640 });
+      assert((await boxOf(".content")).bottom <= (await boxOf(".uploads")).top);
+      assert((await boxOf('[aria-label="Sign out"]')).right <= width);
+    }
+    await page.setViewport(DESKTOP);
   });
 
   await step("signing out discards the credentials", async () => {

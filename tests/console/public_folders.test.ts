@@ -1,7 +1,11 @@
 /** Tests which statements the console removes when a folder or a bucket becomes private. */
 
 import { assertEquals } from "@std/assert";
-import { withPublicFolder, withPublicLevel } from "../../src/console/app/forms/public_folders.ts";
+import {
+  findPublicParent,
+  withPublicFolder,
+  withPublicLevel,
+} from "../../src/console/app/forms/public_folders.ts";
 
 const ARN = "arn:aws:s3:::photos";
 const ANN = "arn:aws:iam:::user/ann";
@@ -44,4 +48,15 @@ Deno.test("a private bucket keeps its denials and its grants to users", () => {
 Deno.test("a private bucket's root loses every public statement", () => {
   const before = policyOf(listing("trip/"), grant("s3:GetObject", `${ARN}/*`));
   assertEquals(withPublicFolder(before, "photos", "", false), "");
+});
+
+Deno.test("the public parent of a folder is the outermost one", () => {
+  const parentOf = (prefix, ...patterns) => {
+    const policy = policyOf(grant("s3:GetObject", patterns.map((it) => `${ARN}/${it}`)));
+    return findPublicParent(policy, "photos", prefix);
+  };
+  assertEquals(parentOf("a/b/c/", "a/b/*", "a/*", "x/*"), "a/");
+  assertEquals(parentOf("trips/b/", "trip*"), "trips/");
+  assertEquals(parentOf("a/", "*"), "");
+  assertEquals(parentOf("a/", "a/*", "a*", "a/b/*"), undefined);
 });

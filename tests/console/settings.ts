@@ -158,8 +158,9 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     await visit.press("Change CORS");
     await visit.press("Add a rule");
     await visit.fill("Allowed origins", "https://app.example.com");
+    await visit.fill("Allowed methods", "get, put");
     await visit.press("Add rule");
-    await visit.sees("https://app.example.com: GET, HEAD");
+    await visit.sees("https://app.example.com: GET, PUT");
     const { CORSRules } = await client.send(new GetBucketCorsCommand({ Bucket }));
     assertEquals(CORSRules?.[0]?.AllowedOrigins, ["https://app.example.com"]);
     await visit.press("Close");
@@ -168,6 +169,8 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
   await step("a webhook notification rule can be added", async () => {
     await visit.press("Change Events");
     await visit.press("Add a rule");
+    await visit.press("Add rule");
+    await visit.sees("Fill in “Webhook” with the name of the webhook to notify.");
     await visit.fill("Webhook", "thumbs");
     await visit.fill("Key suffix", ".jpg");
     await visit.press("Add rule");

@@ -6,16 +6,17 @@
  * because they can depend on a request that the user has yet to make. The answer enforces nothing.
  */
 
-import { invalidArgument } from "../../base/errors.ts";
+import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
 import { findQuery, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
+import { findDefaultRetention } from "../../store/rules/object_lock.ts";
 import { evaluateAction } from "../access/authorize_admin.ts";
 import { evaluatePolicy } from "../access/policy/evaluate.ts";
 import { type Facts, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
 import { type Policy, S3_ARN, type Statement } from "../access/policy/policy.ts";
 import { findPolicy, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import { matchesPattern, readPattern } from "../access/policy/wildcards.ts";
-import type { AdminRequest } from "../admin/admin_request.ts";
+import { type AdminRequest, requireAdmin } from "../admin/admin_request.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import type { SignedCaller } from "../auth/keyring.ts";
 import type { Need } from "../protocol/operation.ts";
@@ -27,6 +28,8 @@ export interface ServerPermissions {
   readonly isAdmin: boolean;
   /** The permission to view the status, the caches and replication. */
   readonly reports: boolean;
+  /** The permission to create, clear and remove caches, which no policy can grant. */
+  readonly changeCaches: boolean;
   readonly users: boolean;
   readonly ownKeys: boolean;
   readonly createBucket: boolean;
@@ -41,6 +44,10 @@ export interface FolderPermissions {
   readonly delete: boolean;
   readonly deleteVersions: boolean;
   readonly bypassGovernance: boolean;
+  /** Whether the bucket has Object Lock. Without it, the next two permissions are false. */
+  readonly hasObjectLock?: boolean;
+  readonly legalHold?: boolean;
+  readonly retention?: boolean;
   readonly tag: boolean;
   /** The permission to list earlier states. */
   readonly history: boolean;
@@ -64,11 +71,12 @@ export const SETTINGS = [
 ].flatMap((noun) => [`Get${noun}`, `Put${noun}`]).concat("PutBucketVersioning", "DeleteBucket");
 
 export async function answerPermissions(
-  { raw, requestId, progress, services }: AdminRequest,
+  admin: AdminRequest,
   { caller }: Authentication,
   isReadOnlyBucket: (name: string) => boolean,
 ): Promise<ServerPermissions | FolderPermissions> {
   if (caller.kind === "anonymous") throw invalidArgument("The request must be signed.");
+  const { raw, requestId, progress, services } = admin;
   const { store, clock, region } = services;
   const request = openIncomingRequest(raw, requestId, progress.sender);
   const asker = {
@@ -79,7 +87,8 @@ export async function answerPermissions(
   const name = findQuery(request, "bucket");
   if (name === undefined) {
     const reports = await evaluateAction({ caller, request, services }, "ServerInfo") === "allow";
-    return { ...findServerPermissions(asker), reports };
+    const changeCaches = unlessThrown(S3Error, () => requireAdmin(admin)) !== undefined;
+    return { ...findServerPermissions(asker), reports, changeCaches };
   }
   if (!isOperatorBucketName(name)) throw invalidArgument("bucket must name a bucket.");
   const bucket = await store.findBucket(name);
@@ -94,12 +103,17 @@ export async function answerPermissions(
   const inFolder = may((pattern) => couldMatchIn(folderArn, pattern, asker.facts));
   const inBucket = may((pattern) => matchesPattern(pattern, S3_ARN + name, asker.facts) !== false);
   const isReadOnly = isReadOnlyBucket(name);
+  const hasObjectLock = bucket !== undefined && findDefaultRetention(bucket) !== undefined;
+  const isLockable = hasObjectLock && !isReadOnly;
   return {
     isReadOnly,
     write: !isReadOnly && inFolder("write", "PutObject"),
     delete: !isReadOnly && inFolder("write", "DeleteObject"),
     deleteVersions: !isReadOnly && inFolder("write", "DeleteObjectVersion"),
     bypassGovernance: inFolder("own", "BypassGovernanceRetention"),
+    hasObjectLock,
+    legalHold: isLockable && inFolder("own", "PutObjectLegalHold"),
+    retention: isLockable && inFolder("write", "PutObjectRetention"),
     tag: !isReadOnly && inFolder("write", "PutObjectTagging"),
     history: inBucket("listAll", "ListBucketVersions"),
     publish: inBucket("own", "PutBucketPolicy"),
@@ -107,7 +121,7 @@ export async function answerPermissions(
   };
 }
 
-function findServerPermissions(asker: Asker): Omit<ServerPermissions, "reports"> {
+function findServerPermissions(asker: Asker): Omit<ServerPermissions, "reports" | "changeCaches"> {
   const { caller, own } = asker;
   const may = (...actions: string[]) =>
     isAdmin(caller) || actions.some((action) => couldAllow(asker, own, action, () => true));

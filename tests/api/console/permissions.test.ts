@@ -50,6 +50,19 @@ Deno.test("every source of a permission offers it, also under a condition", asyn
   assertEquals(await granted(ann, "home", "ann/"), ["write"]);
   assertEquals([await granted(ann, "team"), await granted(bob, "team")], [["delete"], []]);
   assertEquals(await granted(bob, "drop"), ["delete", "history", "write"]);
-  assertEquals((await granted(admin)).length, 6);
+  assertEquals((await granted(admin)).length, 7);
   assertEquals((await granted(admin, "home")).length, 8);
+});
+
+Deno.test("locks are offered only in a bucket with Object Lock, each by its permission", async () => {
+  const server = await openTestServer();
+  await administrator(server).s3("PUT", "/plain");
+  await administrator(server).s3("PUT", "/held", "", {
+    "x-amz-bucket-object-lock-enabled": "true",
+  });
+  const ann = await makeUser(server, "ann", allow("s3:PutObjectLegalHold"));
+  const bob = await makeUser(server, "bob", allow("s3:PutObjectRetention"));
+  assertEquals(await granted(ann, "plain"), []);
+  assertEquals(await granted(ann, "held"), ["hasObjectLock", "legalHold"]);
+  assertEquals(await granted(bob, "held"), ["hasObjectLock", "retention"]);
 });

@@ -1,7 +1,13 @@
 /** Tests creating an IAM user, giving it access keys and policies, and deleting it. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
+import { endpointOf } from "../../support/clients/actions.ts";
+import { adminClient } from "../../support/clients/minio_admin.ts";
+import { until } from "../../support/until.ts";
 import { type AdminVisit, tryListing } from "./admin_visit.ts";
+
+/** The lifetime of a service account, which includes the time that its creation takes. */
+const EXPIRY_MS = 4_000;
 
 /** Clicks the Users link as soon as it is in the DOM, before the browser has painted it. */
 const CLICK_BEFORE_PAINT = `new MutationObserver((_, observer) => {
@@ -38,13 +44,32 @@ export async function testUsers(screens: AdminVisit): Promise<void> {
     assertEquals(await tryListing(user), "allowed");
   });
 
-  await step("an access key is deactivated and activated", async () => {
-    await press(`Deactivate ${user.keys.accessKeyId}`);
-    await visit.sees("Inactive");
-    await visit.sees("Last use: today");
-    assertEquals(await tryListing(user), "InvalidAccessKeyId");
-    await press(`Activate ${user.keys.accessKeyId}`);
-    await visit.seesNo("Inactive");
+  await step(
+    "a user without an active access key looks disabled, until one is activated",
+    async () => {
+      await press(`Deactivate ${user.keys.accessKeyId}`);
+      await visit.sees("Inactive");
+      await visit.sees("Last use: today");
+      assertEquals(await tryListing(user), "InvalidAccessKeyId");
+      await screens.close();
+      await page.waitForSelector("tr.disabled ::-p-text(Disabled)");
+      await press("ci");
+      await press(`Activate ${user.keys.accessKeyId}`);
+      await visit.seesNo("Inactive");
+    },
+  );
+
+  await step("an expired service account says so, with its date", async () => {
+    const expiration = new Date(Date.now() + EXPIRY_MS);
+    const account = { targetUser: "ci", accessKey: "ci-job", secretKey: "job-secret", expiration };
+    await adminClient(endpointOf(visit.program), admin.keys)("PUT add-service-account", account);
+    await screens.close();
+    await page.waitForSelector("tr:not(.disabled) ::-p-text(Enabled)");
+    await until(() => Date.now() > expiration.getTime());
+    await press("ci");
+    await visit.sees("ci-job");
+    const row = await page.$eval(".keys li:last-child", (it) => it.innerText);
+    assertMatch(row, /^ci-job .*Expired \w+, \d\d:\d\d\nService account[^\n]*\n?$/);
   });
 
   await step("an inline policy is saved only without its placeholders", async () => {

@@ -128,7 +128,7 @@ export async function testRichSettings(step, user): Promise<void> {
       "x-amz-object-lock-legal-hold": "ON",
     };
     await server.must("PUT", "/held/a.txt", "a", lock);
-    await user.open("objects/held/?key=a.txt", "legal hold");
+    await user.open("objects/held/?key=a.txt", "Legal hold");
     await press("Edit metadata", "Add another");
     await fill("Name 2", "Author");
     await fill("Value 2", "Zoë");

@@ -9,7 +9,13 @@ import {
 import { assert } from "@std/assert";
 import type { HTTPRequest } from "puppeteer-core";
 import { AwsClient } from "../../support/clients/aws_client.ts";
-import { type ConsoleOptions, ConsoleVisit, stepsOf } from "../../support/clients/console_visit.ts";
+import {
+  type ConsoleOptions,
+  ConsoleVisit,
+  DESKTOP,
+  PHONE,
+  stepsOf,
+} from "../../support/clients/console_visit.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
@@ -88,6 +94,15 @@ export async function startFileVisit(
       if (SHOTS) await visit.page.screenshot({ path: `${SHOTS}/${name}.png` });
       const width = await visit.page.evaluate("document.documentElement.scrollWidth");
       assert(width <= visit.page.viewport().width, `${name} is too wide`);
+    },
+
+    /** Works like `look` at a phone's size, and then at a desktop's. */
+    async lookAtBothSizes(name: string) {
+      // A change of `isMobile` would reload the page.
+      for (const { width, height } of [PHONE, DESKTOP]) {
+        await visit.page.setViewport({ width, height });
+        await this.look(`${name}-${width}`);
+      }
     },
 
     /** Presses a button of the topmost dialog. */

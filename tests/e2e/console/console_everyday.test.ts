@@ -127,7 +127,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       });
       await click("dialog [type=submit]");
       await closed();
-      assertEquals(await page.evaluate("firstNotice"), "DeletedUndo");
+      assertEquals(await page.evaluate("firstNotice"), "Deleted 12 objectsUndo");
       await click(".notice .undo");
       await sees("12 files restored");
     });

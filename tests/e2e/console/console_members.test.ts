@@ -124,7 +124,7 @@ Deno.test("console: members", { ignore: chromium === undefined }, async (t) => {
     await visit.press("After");
     await visit.press("Restore this folder");
     await visit.sees("Returning to");
-    assertMatch((await texts("dialog [role=status]"))[0], /^Returning to \w+, \d\d:\d\d adds/);
+    assertMatch((await texts("dialog [role=status]"))[0], /^Returning to \w+, \d\d:\d\d:\d\d adds/);
     await confirm("Cancel");
     await visit.follow("Back to the present");
     await visit.toggle("Show deleted");

@@ -16,6 +16,21 @@ import { untilCopied } from "../../support/copies/until_copied.ts";
 const PAUSE_MS = 10_500;
 const ORIGINALS = Object.fromEntries(Array.from({ length: 102 }, (_, n) => [`${n}.jpg`, `${n}`]));
 
+/** Runs in the page, and delays the next restore's response until a poll has changed the card. */
+function delayResultUntil(title: string): void {
+  const original = fetch;
+  globalThis.fetch = async (url, init) => {
+    if (!init.body?.includes('"isDryRun":false')) return await original(url, init);
+    globalThis.fetch = original;
+    const body = await (await original(url, init)).text();
+    while (!document.querySelector(".problems")?.textContent.includes(title)) {
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+    init.signal.throwIfAborted();
+    return new Response(body);
+  };
+}
+
 Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, async (t) => {
   await using resources = new AsyncDisposableStack();
   const files = await startFileVisit(t, resources);
@@ -97,16 +112,24 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     assertNotMatch(await page.$eval(".problems", (it) => it.innerText), /TIME|\d\.\d{3}/);
     const commands = await page.$$eval(".problems textarea", (all) => all.map((it) => it.value));
     assert(commands.length === 3 && commands.every((it) => it.startsWith("zs3 ")), `${commands}`);
+    const textOfDialog = () => page.$eval("dialog", (it) => it.innerText);
     for (const [count, title] of [[100, "was partly undone"], [2, "only accepting remains"]]) {
       await visit.press(`Undo ${count} changes…`);
       await visit.sees(`adds ${count} files`);
+      assertMatch(await textOfDialog(), /Returning to \w+, \d\d:\d\d:\d\d adds/);
+      await page.evaluate(delayResultUntil, title);
       await files.confirm("Restore");
+      await visit.sees(title);
+      await visit.sees(`${count} files restored`);
       await files.closed();
-      await page.waitForSelector(`.problems ::-p-text(${title})`);
       await files.look(`undone-${count}`);
     }
     assertEquals(await files.contents("photos"), ORIGINALS);
     await visit.press("Accept…");
+    await page.waitForSelector("dialog .warning");
+    assertMatch(await textOfDialog(), /\d{4}, \d\d:\d\d:\d\d/);
+    assertNotMatch(await textOfDialog(), /\d{4}-\S+Z/);
+    await files.look("accept");
     await files.confirm("Accept");
     await visit.sees("Nothing needs attention");
   });

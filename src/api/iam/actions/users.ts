@@ -86,8 +86,11 @@ export const USER_ACTIONS = {
     },
   }),
   ...actionsAt({ resourceOf: () => arnOf("user", { path: "/", name: "" }) }, {
-    ListUsers: ({ input, identities }) =>
-      page(input, "Users", underPath(input, identities.users).map(describeUser)),
+    // `WithDisabled` is an extension that the console sends.
+    ListUsers({ input, identities }) {
+      const describe = input.has("WithDisabled") ? describeWithState : describeUser;
+      return page(input, "Users", underPath(input, identities.users).map(describe));
+    },
   }),
   ...actionsAt(USER, {
     CreateUser(call) {
@@ -181,6 +184,10 @@ export function describeUser(user: User): Result {
   return describeHolder("User", user);
 }
 
+function describeWithState(user: User): Result {
+  return { ...describeUser(user), IsDisabled: isDisabled(user) };
+}
+
 /** Returns whether the result has the times of use. AWS's own list of access keys has none. */
 export function showsKeyUses(name: string, input: Input): boolean {
   return name === "GetAccessKeyLastUsed" ||
@@ -233,7 +240,13 @@ function describeKey(
 /** `IsSuspended` means that the account resumes as soon as its user has an active access key. */
 function describeAccount(user: User, account: KeyOrAccount, nowMs: number): Result {
   const waits = account.isSuspended === true || (account.isActive && isDisabled(user));
-  return { IsServiceAccount: true, IsSuspended: waits && nowMs < (account.expiresMs ?? Infinity) };
+  const { expiresMs } = account;
+  const isExpired = nowMs >= (expiresMs ?? Infinity);
+  return {
+    IsServiceAccount: true,
+    IsSuspended: waits && !isExpired,
+    ...(expiresMs !== undefined && { Expiration: new Date(expiresMs), IsExpired: isExpired }),
+  };
 }
 
 /**

@@ -9,7 +9,7 @@ import { childOf, textOf } from "./xml.ts";
 export interface Entity {
   readonly name: string;
   readonly created: Date;
-  /** Whether this is a group that `mc admin group disable` has turned off. */
+  /** Whether all access keys of this user are inactive, or `mc admin` has disabled this group. */
   readonly isDisabled: boolean;
   /** The ARN of a user's permissions boundary, or "". */
   readonly boundary: string;
@@ -22,6 +22,9 @@ export interface AccessKey {
   readonly isServiceAccount: boolean;
   /** Whether this is a service account that resumes when its user has an active access key. */
   readonly isSuspended: boolean;
+  /** The end of a service account that has one, and whether the server has reached it. */
+  readonly expires: Date | undefined;
+  readonly isExpired: boolean;
   /** The times of the last request and of the last stored object, if they are known. */
   readonly lastUse: Date | undefined;
   readonly lastWrite: Date | undefined;
@@ -33,13 +36,11 @@ export interface NewAccessKey {
   readonly secret: string;
 }
 
-/** The parameter with which the server reports disabled groups, and their members. */
-const ALL_GROUPS = { WithDisabled: "" };
+/** The parameter with which the server reports what is disabled, and the members of such groups. */
+const WITH_DISABLED = { WithDisabled: "" };
 
 export async function listEntities(kind: "User" | "Group"): Promise<readonly Entity[]> {
-  return (await list(`List${kind}s`, `${kind}s`, kind === "Group" ? ALL_GROUPS : {})).map((
-    entity,
-  ) => ({
+  return (await list(`List${kind}s`, `${kind}s`, WITH_DISABLED)).map((entity) => ({
     name: textOf(entity, `${kind}Name`),
     created: new Date(textOf(entity, "CreateDate")),
     isDisabled: textOf(entity, "IsDisabled") === "true",
@@ -66,12 +67,12 @@ export async function deleteEntity({ kind, name }: Holder): Promise<void> {
 }
 
 export async function listGroupsOf(user: string): Promise<readonly string[]> {
-  const groups = await list("ListGroupsForUser", "Groups", { UserName: user, ...ALL_GROUPS });
+  const groups = await list("ListGroupsForUser", "Groups", { UserName: user, ...WITH_DISABLED });
   return groups.map((group) => textOf(group, "GroupName"));
 }
 
 export async function listMembers(group: string): Promise<readonly string[]> {
-  const users = await list("GetGroup", "Users", { GroupName: group, ...ALL_GROUPS });
+  const users = await list("GetGroup", "Users", { GroupName: group, ...WITH_DISABLED });
   return users.map((user) => textOf(user, "UserName"));
 }
 
@@ -101,6 +102,8 @@ export async function listKeys(user: string): Promise<readonly AccessKey[]> {
     isActive: textOf(key, "Status") === "Active",
     isServiceAccount: textOf(key, "IsServiceAccount") === "true",
     isSuspended: textOf(key, "IsSuspended") === "true",
+    expires: findDate(textOf(key, "Expiration")),
+    isExpired: textOf(key, "IsExpired") === "true",
     lastUse: findDate(textOf(key, "LastUsedDate")),
     lastWrite: findDate(textOf(key, "LastWriteDate")),
   }));

@@ -4,6 +4,7 @@ import { listPairs } from "../forms/form.ts";
 import { METADATA_FORM } from "../forms/object_forms.ts";
 import { client, pathOf } from "./client.ts";
 import { decodeHeader } from "./header_text.ts";
+import { type Lock, lockOf } from "./object_lock.ts";
 import { type VersionId, WITH_FILE_DATE } from "./objects.ts";
 import { hasCode, NO_OBJECT, ServerError } from "./server_error.ts";
 import { childOf, childrenOf, element, leaf, textOf } from "./xml.ts";
@@ -17,12 +18,7 @@ export interface ObjectDetails {
   readonly etag: string;
   readonly versionId: string | undefined;
   readonly encryption: string | undefined;
-  /** A description of the object's lock, such as "until 2027-01-01 (COMPLIANCE)". */
-  readonly lock: string | undefined;
-  /** The end of the retention, if its mode is GOVERNANCE. */
-  readonly governedUntil: Date | undefined;
-  /** The sentence about a legal hold or a compliance retention, which no user can bypass. */
-  readonly obstacle: string | undefined;
+  readonly lock: Lock;
   /** The content type and the user-defined metadata, under the names that their editor uses. */
   readonly metadata: Pairs;
 }
@@ -86,15 +82,9 @@ export function datesOf(headers: Headers): Pick<ObjectDetails, "modified" | "fil
 
 export async function readDetails(bucket: string, version: VersionId): Promise<ObjectDetails> {
   const headers = await readHeaders(bucket, version);
-  const retainedUntil = headers.get(RETAINED_UNTIL);
-  const isHeld = headers.get(LEGAL_HOLD) === "ON";
-  const lockMode = headers.get(LOCK_MODE);
-  const retention = retainedUntil && `until ${retainedUntil.slice(0, 10)} (${lockMode})`;
   const metadata = [...headers].filter(([name]) => name.startsWith(METADATA))
     .map(([name, value]) => [name, decodeHeader(value)]);
   const type = headers.get("content-type") ?? "";
-  const isRetained = lockMode === "COMPLIANCE" && Date.parse(retainedUntil ?? "") > Date.now();
-  const protector = isHeld ? "A legal hold" : isRetained && `A retention ${retention}`;
   return {
     type,
     sizeBytes: Number(headers.get("content-length")),
@@ -102,9 +92,7 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
     etag: (headers.get("etag") ?? "").replaceAll('"', ""),
     versionId: headers.get("x-amz-version-id") ?? undefined,
     encryption: headers.get("x-amz-server-side-encryption") ?? undefined,
-    lock: [retention, isHeld && "legal hold"].filter(Boolean).join(", ") || undefined,
-    governedUntil: lockMode === "GOVERNANCE" ? new Date(retainedUntil ?? 0) : undefined,
-    obstacle: protector ? `${protector} prevents the deletion of this version.` : undefined,
+    lock: lockOf(headers),
     metadata: listPairs(
       METADATA_FORM.read({ ...Object.fromEntries(metadata), "content-type": type }),
     ),

@@ -27,6 +27,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   BucketAlreadyOwnedByYou: "You already have a bucket with this name.",
   BucketNotEmpty: "The bucket is not empty. Delete all objects and their versions first.",
   InvalidAccessKeyId: "This user name or access key does not exist.",
+  InvalidTag: "A tag may have letters, digits, spaces and + - = . _ : / @. Its name may have up " +
+    "to 128 characters and must not start with “aws:”, and its value may have up to 256.",
   NoSuchBucket: "The bucket does not exist. It may have been deleted.",
   NoSuchKey: NO_OBJECT,
   RequestTimeTooSkewed:

@@ -2,12 +2,15 @@
 
 import type { CreatedLink } from "../../../api/auth/shared_link.ts";
 import { client } from "./client.ts";
+import { readHeaders } from "./object_details.ts";
 import { SERVER } from "./server.ts";
 import { shareObject } from "./sign_in.ts";
 
 export interface Link {
   readonly url: string;
   readonly end: Date;
+  /** The time at which a lifecycle rule expires the first file, if that precedes `end`. */
+  readonly filesExpire: Date | undefined;
 }
 
 /** The longest lifetime of a presigned URL. */
@@ -22,8 +25,20 @@ export async function share(bucket: string, path: string, seconds: number): Prom
   if (isFolder || hasUnknownEnd || seconds > PRESIGNED_SECONDS_MAX) {
     const response = await client.command("share", { bucket, path, seconds });
     const created: CreatedLink = await response.json();
-    return { url: SERVER.url + created.path, end: new Date(created.expires) };
+    const filesExpire = created.filesExpire ? new Date(created.filesExpire) : undefined;
+    return { url: SERVER.url + created.path, end: new Date(created.expires), filesExpire };
   }
-  const endMs = Math.min(Date.now() + 1000 * seconds, signOn?.expiresMs ?? Infinity);
-  return { url: await shareObject(bucket, path, seconds), end: new Date(endMs) };
+  const end = new Date(Math.min(Date.now() + 1000 * seconds, signOn?.expiresMs ?? Infinity));
+  const [url, expiry] = await Promise.all([
+    shareObject(bucket, path, seconds),
+    findExpiry(bucket, path),
+  ]);
+  return { url, end, filesExpire: expiry && expiry < end ? expiry : undefined };
+}
+
+/** Returns the time at which a lifecycle rule expires an object, if one does and it is readable. */
+async function findExpiry(bucket: string, key: string): Promise<Date | undefined> {
+  const headers = await readHeaders(bucket, { key }).catch(() => undefined);
+  const [, date] = /expiry-date="([^"]+)"/.exec(headers?.get("x-amz-expiration") ?? "") ?? [];
+  return date === undefined ? undefined : new Date(date);
 }

@@ -4,6 +4,8 @@ import { formOf } from "./form.ts";
 import { has, node, replace, textField, textIn, type Tree, withTexts } from "./xml_tree.ts";
 
 const GB = 1e9;
+/** The server reads at most 15 digits. */
+const QUOTA_BYTES_MAX = 1e15;
 const RETENTION = "Rule/DefaultRetention";
 const BY_DEFAULT = "Rule/ApplyServerSideEncryptionByDefault";
 
@@ -59,7 +61,9 @@ export const QUOTA_FORM = formOf<Tree>({
     get: (tree) => String(Number(textIn(tree, "StorageQuota")) / GB || ""),
     set(tree, gigabytes) {
       const bytes = Math.round(Number(gigabytes) * GB);
-      if (!(bytes >= 0)) throw new Error("The size must be a number.");
+      if (!(bytes >= 0 && bytes < QUOTA_BYTES_MAX)) {
+        throw new Error("The size must be a number of GB, below one million.");
+      }
       return withTexts(tree, "StorageQuota", String(bytes));
     },
   },

@@ -21,6 +21,19 @@ export function listPublicFolders(policy: string | undefined, bucket: string): r
   });
 }
 
+/** Returns the outermost folder around `prefix` that a statement makes readable, if any. */
+export function findPublicParent(
+  policy: string,
+  bucket: string,
+  prefix: string,
+): string | undefined {
+  // The pattern `name*` covers the folder `name/`, and every other name that starts like it.
+  const folderOf = (start: string) =>
+    start === "" ? "" : prefix.slice(0, prefix.indexOf("/", start.length - 1) + 1);
+  return listPublicFolders(policy, bucket).filter((start) => prefix.startsWith(start))
+    .map(folderOf).filter((folder) => folder !== prefix).sort()[0];
+}
+
 /**
  * Returns the policy with a folder made public, or without the public grants for the folder, its
  * listing and its subfolders. Returns "" if no statement remains.

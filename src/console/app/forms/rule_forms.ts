@@ -14,6 +14,7 @@ import {
 } from "./xml_tree.ts";
 
 const OBJECT_DAYS = textField("Expiration/Days", "Expiration");
+const METHODS = listField("AllowedMethod");
 const FILTER_RULES = "Filter/S3Key/FilterRule";
 
 /** An empty number of days removes its whole action, whose other terms would delete sooner. */
@@ -35,7 +36,7 @@ export const LIFECYCLE_FORM = formOf<Tree>({
 
 export const CORS_FORM = formOf<Tree>({
   origins: listField("AllowedOrigin"),
-  methods: listField("AllowedMethod"),
+  methods: { ...METHODS, set: (rule, methods) => METHODS.set(rule, methods.toUpperCase()) },
   headers: listField("AllowedHeader"),
   exposed: listField("ExposeHeader"),
 });

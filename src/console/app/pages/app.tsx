@@ -81,7 +81,6 @@ function SignedIn({ onSignIn }: SignInProps) {
   return (
     <Permissions.Provider value={permissions}>
       <Frame onSignIn={onSignIn} />
-      <UploadPanel />
       <ConflictDialog />
     </Permissions.Provider>
   );
@@ -107,7 +106,7 @@ function Frame({ onSignIn }: SignInProps) {
         ) => (
           <a key={page} href={linkTo({ page })} aria-current={page === here ? "page" : undefined}>
             <Icon name={icon} />
-            {text}
+            <span>{text}</span>
           </a>
         ))}
         <span class="user">
@@ -128,6 +127,7 @@ function Frame({ onSignIn }: SignInProps) {
         <RestoreBanners />
         <Page route={route} />
       </main>
+      <UploadPanel />
     </div>
   );
 }

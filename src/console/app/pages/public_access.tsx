@@ -8,6 +8,7 @@ import {
 } from "../api/in_force.ts";
 import { messageOf } from "../api/server_error.ts";
 import { warn } from "../parts/notices.tsx";
+import { linkTo } from "../parts/route.ts";
 import { Fault, Loading } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
 
@@ -53,12 +54,41 @@ export function PublicAccess({ bucket, report }: ReportProps) {
   );
 }
 
+interface CurrentAccessProps {
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly policy: unknown;
+  /** The outer folder that the policy makes public. It is named if its statement is in force. */
+  readonly parent?: string | undefined;
+}
+
 /** Loads the report for an editor, and again whenever it has read another document. */
-export function CurrentAccess(props: { bucket: string; prefix: string; policy: unknown }) {
-  const { bucket, prefix, policy } = props;
+export function CurrentAccess({ bucket, prefix, policy, parent }: CurrentAccessProps) {
   const { value: report, error } = useLoad(() => readPublicAccess(bucket, prefix, true), [policy]);
   if (error !== undefined) return <Fault error={`Public access is unknown. ${messageOf(error)}`} />;
-  return report ? <PublicAccess {...{ bucket, report }} /> : <Loading />;
+  if (report === undefined) return <Loading />;
+  const isReadable = report.grants.some((it) =>
+    it.action === "read" && it.source === "policy" && isInForce(it)
+  );
+  return (
+    <>
+      <PublicAccess {...{ bucket, report }} />
+      {parent !== undefined && isReadable && <PublicParent bucket={bucket} prefix={parent} />}
+    </>
+  );
+}
+
+function PublicParent({ bucket, prefix }: { readonly bucket: string; readonly prefix: string }) {
+  // The access of a whole bucket is one of its settings.
+  const href = linkTo(
+    prefix === "" ? { page: "settings", bucket } : { page: "objects", bucket, prefix },
+  );
+  return (
+    <p class="warning">
+      This folder is public because it is inside{" "}
+      <a href={href}>{bucket}/{prefix}</a>. To make it private, remove the public access there.
+    </p>
+  );
 }
 
 function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {

@@ -1,6 +1,7 @@
 /** Shows what the server says that an action will do, and acts only while that is still true. */
 
 import { type Consequences, type PlannedAction, readConsequences } from "../api/in_force.ts";
+import { localize } from "../pages/status/shown_problems.ts";
 import { Dialog, type DialogProps } from "./dialog.tsx";
 import { Fault, Loading, Warnings } from "./states.tsx";
 import { useShown } from "./use_shown.ts";
@@ -21,7 +22,7 @@ export function ConsequenceDialog({ planned, onConfirm, children, ...dialog }: C
     >
       {state === undefined && error === undefined && <Loading />}
       <Fault error={error} />
-      <Warnings texts={state?.effects} />
+      <Warnings texts={state?.effects.map(localize)} />
       {error === undefined && children}
     </Dialog>
   );

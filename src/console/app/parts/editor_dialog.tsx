@@ -18,16 +18,20 @@ export interface EditorDialogProps<Document> extends Omit<DialogProps, "onSubmit
   readonly editor: Editor<Document>;
   /** Describes the server's document. It is shown if another client has changed the document. */
   readonly describe: (document: Document) => ComponentChildren;
+  /** Returns the message for input that the server would refuse. */
+  readonly findFault?: (edited: Document) => string | undefined;
   /** Returns the dialog that asks about the consequences of a change, if it has any. */
   readonly ask?: (edited: Document, props: QuestionProps) => ComponentChildren;
   readonly onSaved: () => unknown;
 }
 
 export function EditorDialog<Document>(props: EditorDialogProps<Document>) {
-  const { editor, describe, ask, onSaved, children, ...dialog } = props;
+  const { editor, describe, findFault, ask, onSaved, children, ...dialog } = props;
   const { document, outdated, error } = editor;
   const [question, askUser] = useQuestion<string | undefined | false>();
   const submit = async () => {
+    const fault = findFault?.(editor.preview());
+    if (fault !== undefined) throw new Error(fault);
     const approval = await askUser((onConfirm) =>
       ask?.(editor.preview(), { onConfirm, onClose: () => onConfirm(false) }) ||
       void onConfirm(undefined)

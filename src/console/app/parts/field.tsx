@@ -8,7 +8,7 @@ export interface FieldProps {
   readonly onChange: (value: string) => void;
   readonly hint?: string | undefined;
   readonly fault?: string | undefined;
-  readonly type?: "text" | "password" | "number" | "datetime-local";
+  readonly type?: "text" | "password" | "number" | "date" | "datetime-local";
   readonly step?: number;
   /** The values that the browser suggests while the user types. */
   readonly suggestions?: readonly string[] | undefined;

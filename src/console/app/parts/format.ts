@@ -48,12 +48,21 @@ export function formatDateTime(date: Date): string {
 
 /** Formats a time to the minute, as in "yesterday, 14:05" or "12 Mar 2024, 14:05". */
 export function formatMinute(date: Date): string {
+  return formatDayAndTime(date, "short");
+}
+
+/** Formats a time to the second, as in "yesterday, 14:05:09". */
+export function formatSecond(date: Date): string {
+  return formatDayAndTime(date, "medium");
+}
+
+function formatDayAndTime(date: Date, timeStyle: "short" | "medium"): string {
   const yesterday = new Date();
   yesterday.setDate(yesterday.getDate() - 1);
   const names = { [new Date().toDateString()]: "today", [yesterday.toDateString()]: "yesterday" };
   const day = names[date.toDateString()] ??
     date.toLocaleDateString("en-GB", { dateStyle: "medium" });
-  return `${day}, ${date.toLocaleTimeString("en-GB", { timeStyle: "short" })}`;
+  return `${day}, ${date.toLocaleTimeString("en-GB", { timeStyle })}`;
 }
 
 /**

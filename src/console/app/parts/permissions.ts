@@ -16,6 +16,7 @@ const WAIT_MS_MAX = 10_000;
 const EVERYTHING: ServerPermissions = {
   isAdmin: true,
   reports: true,
+  changeCaches: true,
   users: true,
   ownKeys: true,
   createBucket: true,

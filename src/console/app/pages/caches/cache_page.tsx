@@ -17,6 +17,7 @@ import {
 } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { notify } from "../../parts/notices.tsx";
+import { usePermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { goTo, linkTo } from "../../parts/route.ts";
 import { Fault, Warnings } from "../../parts/states.tsx";
@@ -33,6 +34,7 @@ const EFFECTS = {
 };
 
 export function CachePage({ bucket }: { readonly bucket: string }) {
+  const may = usePermissions();
   const removal = <ClearDialog verb="Remove" bucket={bucket} />;
   const header = (reload: () => void) => (
     <>
@@ -41,10 +43,17 @@ export function CachePage({ bucket }: { readonly bucket: string }) {
         <a class="button plain" href={linkTo({ page: "objects", bucket, prefix: "" })}>
           <Icon name="folder" />Entries
         </a>
-        <DialogButton icon="refresh" dialog={<ClearDialog verb="Clear" {...{ bucket, reload }} />}>
-          Clear
-        </DialogButton>
-        <DialogButton kind="danger" icon="trash" dialog={removal}>Remove</DialogButton>
+        {may.changeCaches && (
+          <>
+            <DialogButton
+              icon="refresh"
+              dialog={<ClearDialog verb="Clear" {...{ bucket, reload }} />}
+            >
+              Clear
+            </DialogButton>
+            <DialogButton kind="danger" icon="trash" dialog={removal}>Remove</DialogButton>
+          </>
+        )}
       </div>
     </>
   );

@@ -3,7 +3,6 @@
 import { useState } from "preact/hooks";
 import type { CacheStats } from "../../../../api/admin/cache_stats.ts";
 import type { CreatedCache } from "../../../../api/admin/caches/cache_types.ts";
-import { requireValidName } from "../../api/buckets.ts";
 import { client } from "../../api/client.ts";
 import { SERVER } from "../../api/server.ts";
 import { Button } from "../../parts/button.tsx";
@@ -11,6 +10,7 @@ import { CopyText } from "../../parts/copy_text.tsx";
 import { Dialog, DialogButton, useClose } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { formatBytes, formatCount } from "../../parts/format.ts";
+import { usePermissions } from "../../parts/permissions.ts";
 import { linkTo } from "../../parts/route.ts";
 import { Empty, Warnings } from "../../parts/states.tsx";
 import { Table } from "../../parts/table.tsx";
@@ -29,12 +29,15 @@ const COLUMNS = {
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 
 export function CachesPage() {
+  const may = usePermissions();
   const header = (reload: () => void) => (
     <>
       <h1>Caches</h1>
-      <DialogButton kind="main" icon="plus" dialog={<CreateCacheDialog onCreated={reload} />}>
-        Create cache
-      </DialogButton>
+      {may.changeCaches && (
+        <DialogButton kind="main" icon="plus" dialog={<CreateCacheDialog onCreated={reload} />}>
+          Create cache
+        </DialogButton>
+      )}
     </>
   );
   return (
@@ -76,7 +79,6 @@ function CreateCacheDialog({ onCreated }: { readonly onCreated: () => void }) {
   const [size, sizeField] = useField();
   const [unused, unusedField] = useField();
   const submit = async () => {
-    requireValidName(name);
     if (size.trim() === "") throw new Error("Enter a size, such as 50G.");
     const limits = { size: size.trim(), unused: unused.trim() || undefined };
     // Other machines cannot use a loopback address, so the server chooses one in that case.
@@ -97,7 +99,7 @@ function CreateCacheDialog({ onCreated }: { readonly onCreated: () => void }) {
       <Field
         label="Name"
         {...nameField}
-        placeholder="ci-cache"
+        placeholder="ci"
         hint="The name of the cache's bucket, and the end of its URL."
       />
       <Field

@@ -2,15 +2,18 @@
 
 import { findPast, type Reach } from "../../api/history.ts";
 import { type Consequences, readConsequences } from "../../api/in_force.ts";
+import { readDetails } from "../../api/object_details.ts";
 import { deleteFolders, deleteObjects, ifUnchanged, inBatches, isLink } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
 import { counted, formatCount, formatKeep } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
+import { readFolderPermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { Lines } from "../../parts/states.tsx";
 import { useGuard, useVersionGuard } from "../../parts/use_confirmation.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { CHANGED, useShown } from "../../parts/use_shown.ts";
+import { describeLock } from "./lock_facts.tsx";
 import { placeOf } from "./restore_selection.ts";
 import { objectPages, type Selection, type SelectionDialogProps } from "./selection.ts";
 import { reportDeletion } from "./undo_deletion.ts";
@@ -20,6 +23,8 @@ const UNCERTAIN = "Deleted files can be restored only with versioning, or from a
 const UNCONFIRMED = "The server has not confirmed that a copy still keeps these files. " +
   "There will be no Undo, and they may not be restorable.";
 const LINKS = "Only the administrator can restore a symbolic link from a copy.";
+const LOCKS = "This bucket has Object Lock. Deleting a locked file only hides it: " +
+  "its version stays, and uses disk space, at least until the lock ends.";
 /** The longest time for which a slow copy delays a deletion, which then has no Undo. */
 const REACH_MS_MAX = 5_000;
 /** For more entries, the server is asked about their folder, which keeps the request small. */
@@ -37,6 +42,7 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const { state: versions, confirm } = useShown(() =>
     readConsequences({ action: "delete", bucket, keys }).catch(() => null)
   );
+  const { value: lockNote } = useLoad(() => findLockNote(selection), []);
   const recovery = past && versions !== undefined && describeRecovery(past.keepMs ?? 0, versions);
   const submit = async (task: Task) => {
     // Versioning may have been suspended since the dialog promised that the files can be restored.
@@ -58,6 +64,7 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
       {folders.length > 0 && (
         <p>Everything inside the {folders.length > 1 ? "folders" : "folder"} is deleted too.</p>
       )}
+      {lockNote && <p class="warning">{lockNote}</p>}
       <p class="hint recovery" role="status">{error === undefined ? recovery : UNCERTAIN}</p>
       {!!past?.keepMs && !past.isAdmin && entries.some(isLink) && <p class="hint">{LINKS}</p>}
       {question}
@@ -97,7 +104,8 @@ async function deleteSelection(
     }
     if (gone > 0) notify(`${counted(gone, "object")} had already been deleted or moved.`);
     const isWhole = isComplete && gone === 0;
-    const text = isWhole ? "Deleted" : `Deleted ${counted(count, "object")}`;
+    // An empty directory is no object.
+    const text = count === 0 ? "Deleted" : `Deleted ${counted(count, "object")}`;
     const keys = count > SERVER.limits.consoleObjectsMax ? [] : [...deleted];
     if (isWhole || count > 0) await reportDeletion(text, { selection, keys, before });
   }
@@ -110,6 +118,18 @@ async function* deletionPages({ bucket, entries }: Selection) {
   for (const { key: prefix } of entries.filter(({ isFolder }) => isFolder)) {
     yield* objectPages({ bucket, prefix });
   }
+}
+
+/** Names the lock of a single file. S3 lists no locks, so a larger selection gets the rule. */
+async function findLockNote({ bucket, prefix, entries }: Selection): Promise<string> {
+  if (!(await readFolderPermissions(bucket, prefix)).hasObjectLock) return "";
+  const [first, second] = entries;
+  if (first === undefined || first.isFolder || second !== undefined) return LOCKS;
+  const details = await readDetails(bucket, { key: first.key }).catch(() => undefined);
+  if (details === undefined) return LOCKS;
+  const protection = describeLock(details.lock);
+  return protection && `This file is locked by ${protection}. Deleting only hides it: ` +
+      "its version stays, and uses disk space.";
 }
 
 /** Says how long the selection stays restorable. */

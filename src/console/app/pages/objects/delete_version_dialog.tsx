@@ -5,8 +5,9 @@ import { readDetails } from "../../api/object_details.ts";
 import { deleteAll, type Version } from "../../api/objects.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
-import { formatDateTime, formatMinute } from "../../parts/format.ts";
+import { capitalize, formatDateTime, formatMinute } from "../../parts/format.ts";
 import { useShown } from "../../parts/use_shown.ts";
+import { describeLock } from "./lock_facts.tsx";
 import type { ObjectProps } from "./selection.ts";
 
 interface DeleteVersionProps extends ObjectProps {
@@ -21,7 +22,7 @@ export function DeleteVersionDialog({ bucket, may, version, name, onChange }: De
   const { state: details, confirm } = useShown(() =>
     readDetails(bucket, version).catch(() => null)
   );
-  const until = details?.governedUntil;
+  const { isHeld = false, retention } = details?.lock ?? {};
   // Without versioning, each write replaces the version "null", so that ID can name newer content.
   const isReplaceable = version.versionId === "null";
   const submit = async () => {
@@ -29,7 +30,12 @@ export function DeleteVersionDialog({ bucket, may, version, name, onChange }: De
     if (isReplaceable || bypasses) await confirm();
     await deleteAll(bucket, [version], bypasses).then(onChange);
   };
-  const isGoverned = until !== undefined && until > new Date();
+  const isGoverned = retention?.mode === "GOVERNANCE";
+  // No user can bypass these two.
+  const obstacle = describeLock({
+    isHeld,
+    retention: isGoverned || isHeld ? undefined : retention,
+  });
   return (
     <Dialog
       title="Delete this version permanently?"
@@ -42,10 +48,12 @@ export function DeleteVersionDialog({ bucket, may, version, name, onChange }: De
         {isReplaceable && details ? `Written ${formatMinute(details.modified)}` : name}. This cannot
         be undone.
       </p>
-      {details?.obstacle && <p class="warning">{details.obstacle}</p>}
+      {obstacle && (
+        <p class="warning">{capitalize(obstacle)} prevents the deletion of this version.</p>
+      )}
       {isGoverned && (
         <p class="warning">
-          Governance retention protects this version until {formatDateTime(until)}.
+          Governance retention protects this version until {formatDateTime(retention.until)}.
           {!may.bypassGovernance && " You may not bypass it."}
         </p>
       )}

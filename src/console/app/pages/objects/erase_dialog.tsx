@@ -36,14 +36,22 @@ export function EraseDialog({ selection: { bucket, entries }, onChange }: Select
       isDisabled={!hasPast || preview?.refusal !== undefined}
       onSubmit={submit}
     >
-      <PreviewStatus error={error}>
-        {preview && (hasPast
-          ? "Deleted, moved and replaced content is erased from these copies. This cannot be undone."
-          : "No earlier content was found in a copy.")}
-      </PreviewStatus>
+      <PreviewStatus error={error}>{preview && summarize(preview)}</PreviewStatus>
       {shown && <Findings report={shown} verb={result ? "Erased" : "Erases"} />}
     </Dialog>
   );
+}
+
+function summarize({ copies }: EraseReport): string {
+  if (copies.some(({ files }) => files > 0)) {
+    return "Deleted, moved and replaced content is erased from these copies. This cannot be undone.";
+  }
+  if (copies.some(({ problem }) => problem !== undefined)) {
+    return "A copy could not be read, so it may still have earlier content.";
+  }
+  return copies.some(({ remainingFiles }) => remainingFiles > 0)
+    ? "A copy has earlier content, which cannot be erased now."
+    : "No earlier content was found in a copy.";
 }
 
 function Findings({ report, verb }: { readonly report: EraseReport; readonly verb: string }) {
@@ -57,7 +65,9 @@ function Findings({ report, verb }: { readonly report: EraseReport; readonly ver
       ) => (
         <div key={at}>
           <p>
-            {verb} {counted(objects, "earlier object")} of {formatBytes(bytes)} from{" "}
+            {problem && files === 0
+              ? "Could not search"
+              : `${verb} ${counted(objects, "earlier object")} of ${formatBytes(bytes)} from`}{" "}
             {isDeletedBucket ? `a deleted bucket of this name at ${url}` : url}
           </p>
           <Lines kind="key" texts={keys} total={files} />

@@ -7,7 +7,7 @@ import { findTimeBeforeRemoval } from "../../api/removal_time.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
-import { counted, formatCount, formatMinute } from "../../parts/format.ts";
+import { counted, formatCount, formatSecond } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { Lines, PreviewStatus } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
@@ -93,7 +93,7 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
       )}
     >
       <PreviewStatus error={error}>
-        {plan && `${at ? `Returning to ${formatMinute(at)}` : "This"} adds ` +
+        {plan && `${at ? `Returning to ${formatSecond(at)}` : "This"} adds ` +
             `${counted(plan.added, "file")} and replaces ${plan.replaced}. ` +
             (removes ? `It removes ${plan.removed}. ` : "") +
             "The present content stays restorable."}

@@ -124,6 +124,7 @@ export function SelectionActions(props: SelectionActionsProps) {
       {at === undefined
         ? (
           <>
+            {only && !only.isDeleted && button("share", "link", "Share")}
             {only && may.write && may.delete && button("rename", "edit", "Rename")}
             {may.delete && button("move", "move", "Move")}
             {button("copy", "copy", "Copy")}

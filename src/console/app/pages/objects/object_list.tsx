@@ -16,6 +16,8 @@ import type { Selector } from "./use_selection.ts";
 export interface ObjectListProps extends Folder {
   readonly entries: readonly Entry[];
   readonly isComplete: boolean;
+  /** Whether the first entry gets the focus as soon as there is one. */
+  readonly takesFocus: boolean;
   readonly selector: Selector;
   /** The key of the object whose details panel is open. */
   readonly openKey: string | undefined;
@@ -84,7 +86,7 @@ export function SelectAll({ selector }: Pick<ObjectListProps, "selector">) {
 
 /** Virtualizes the entries, and requests more of them when the last one becomes visible. */
 export function useEntryRows(props: ObjectListProps, layoutOf: (widthPixels: number) => Layout) {
-  const { entries, isComplete, onEnd, openKey } = props;
+  const { entries, isComplete, onEnd, openKey, takesFocus } = props;
   const rows = useRows(entries.length, layoutOf);
   // The focus returns to an object's entry when its details panel closes.
   const lastKey = useRef(openKey);
@@ -94,6 +96,9 @@ export function useEntryRows(props: ObjectListProps, layoutOf: (widthPixels: num
     if (index >= 0) rows.moveTo(index, "a");
     lastKey.current = openKey;
   }, [openKey]);
+  useEffect(() => {
+    if (takesFocus && entries.length > 0) rows.moveTo(0, "a");
+  }, [takesFocus, entries.length > 0]);
   useEffect(() => {
     if (rows.end >= entries.length && !isComplete) onEnd?.();
   }, [rows.end, entries, isComplete, onEnd === undefined]);

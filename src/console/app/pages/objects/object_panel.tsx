@@ -16,7 +16,6 @@ import { type ObjectDetails, readDetails } from "../../api/object_details.ts";
 import { type Entry, folderOf, type Version } from "../../api/objects.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
-import { DialogButton } from "../../parts/dialog.tsx";
 import { PairList } from "../../parts/figure.tsx";
 import { formatBytes, formatDateTime, formatMinute } from "../../parts/format.ts";
 import { Menu } from "../../parts/menu.tsx";
@@ -25,10 +24,10 @@ import { Pending } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Action } from "./action_dialog.tsx";
+import { LockSection } from "./lock_facts.tsx";
 import { PairsSections } from "./pairs_editor.tsx";
 import { Preview } from "./preview.tsx";
 import type { ObjectProps } from "./selection.ts";
-import { ShareDialog } from "./share_dialog.tsx";
 import { VersionList } from "./version_list.tsx";
 
 export interface ObjectPanelProps extends ObjectProps {
@@ -104,6 +103,13 @@ export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
           </div>
         )}
         {details && <Facts details={details} />}
+        {details && "lock" in details && may.hasObjectLock && (
+          <LockSection
+            {...props}
+            lock={details.lock}
+            version={{ key, versionId: details.versionId }}
+          />
+        )}
         {details && at === undefined && "metadata" in details && (
           <PairsSections {...props} details={details} />
         )}
@@ -142,9 +148,7 @@ function Details(props: ObjectPanelProps & { readonly details: Shown }) {
         {at === undefined
           ? (
             <>
-              <DialogButton icon="link" dialog={<ShareDialog bucket={bucket} path={objectKey} />}>
-                Share
-              </DialogButton>
+              <Button icon="link" onPress={act("share")}>Share</Button>
               {may.delete && (
                 <Button icon="trash" kind="danger" onPress={act("delete")}>Delete</Button>
               )}
@@ -167,7 +171,7 @@ function Details(props: ObjectPanelProps & { readonly details: Shown }) {
 function Facts({ details }: { readonly details: Shown }) {
   const { isAdmin } = usePermissions();
   const { sizeBytes, modified, fileDate } = details;
-  const { etag, encryption, lock }: Shown & Partial<ObjectDetails> = details;
+  const { etag, encryption }: Shown & Partial<ObjectDetails> = details;
   const facts = {
     Size: `${formatBytes(sizeBytes)}${
       sizeBytes < 1000 ? "" : ` (${sizeBytes.toLocaleString("en")} bytes)`
@@ -176,7 +180,6 @@ function Facts({ details }: { readonly details: Shown }) {
     Stored: fileDate && formatDateTime(modified),
     ETag: isAdmin && etag ? etag : undefined,
     Encryption: encryption,
-    Locked: lock,
   };
   return (
     <>

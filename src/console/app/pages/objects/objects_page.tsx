@@ -48,6 +48,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const folder = { bucket, prefix, at };
   const may = useFolderPermissions(bucket, prefix);
   const [searchText, searchField] = useField();
+  const [isSubmitted, setSubmitted] = useState(false);
   const [isDeep, setDeep] = useState(false);
   const isWithDeleted = useStore(showsDeleted);
   const [isGrid, setGrid] = useState(() => localStorage.getItem(GRID_SETTING) === "true");
@@ -57,6 +58,8 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const [changes, setChanges] = useState(0);
   const revision = changes + useDebounced(useStore(arrivals), RELOAD_AFTER_MS);
   const search = useDebounced(searchText, SEARCH_AFTER_MS);
+  // The delay lets the list drop the results of the previous search first.
+  const areResultsDue = useDebounced(isSubmitted && search === searchText, 0);
 
   const query = { ...folder, search, isRecursive: isDeep && search !== "", isWithDeleted };
   // S3's order approximates the ascending names of a huge folder. Others need the whole listing.
@@ -131,7 +134,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           {chosen.length === 0
             ? (
               <>
-                <SearchField {...searchField} />
+                <SearchField {...searchField} onSubmitted={setSubmitted} />
                 {searchText !== "" && (
                   <Switch label="In subfolders" isOn={isDeep} onChange={setDeep} />
                 )}
@@ -186,6 +189,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
               <Entries
                 {...{ ...folder, selector, openKey, entries, order }}
                 isComplete={list.isComplete}
+                takesFocus={isSubmitted && areResultsDue}
                 onSort={(by) => setOrder(nextOrder(order, by))}
                 onRestore={may.write ? restore : undefined}
                 onEnd={scan === undefined ? list.loadMore : undefined}

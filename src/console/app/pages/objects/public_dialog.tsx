@@ -4,7 +4,7 @@ import { bucketPolicySource } from "../../api/documents.ts";
 import { isForAnyone, readPublicAccess } from "../../api/in_force.ts";
 import { SERVER } from "../../api/server.ts";
 import { folderAccessForm } from "../../forms/policy_forms.ts";
-import { findWiderPattern } from "../../forms/public_folders.ts";
+import { findPublicParent, findWiderPattern } from "../../forms/public_folders.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
 import { Choice } from "../../parts/field.tsx";
@@ -24,6 +24,8 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
   const editor = useEditor(bucketPolicySource(bucket), form, toggle);
   const isRemoval = editor.values["level"] === "private";
   const wider = isRemoval && findWiderPattern(editor.document ?? "", bucket, prefix);
+  const parent = findPublicParent(editor.document ?? "", bucket, prefix);
+  const addition = parent === undefined ? "Make public" : "Make public on its own";
   const tell = async () => {
     if (isRemoval) return await warnIfPublic(bucket, prefix) || notify("Public access removed");
     const { grants } = await readPublicAccess(bucket, prefix, false);
@@ -34,14 +36,14 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
   return (
     <EditorDialog
       title="Public access"
-      action={isRemoval ? "Remove public access" : "Make public"}
+      action={isRemoval ? "Remove public access" : addition}
       isDanger={!isRemoval}
       editor={editor}
       describe={describePolicy}
       onSaved={tell}
     >
       <p class="key">{bucket}/{prefix}</p>
-      <CurrentAccess {...{ bucket, prefix }} policy={editor.document} />
+      <CurrentAccess {...{ bucket, prefix, parent }} policy={editor.document} />
       {form.read(editor.document ?? "")["level"] === "custom" && (
         <Choice label="Make this folder" {...editor.bind("level")} options={LEVELS} />
       )}

@@ -7,8 +7,13 @@ import { formatCount } from "../../parts/format.ts";
 import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Entries } from "./use_entries.ts";
 
+interface SearchFieldProps extends Pick<FieldProps, "value" | "onChange"> {
+  /** Called with true for Enter, and with false if the user then types on or leaves the field. */
+  readonly onSubmitted: (isSubmitted: boolean) => void;
+}
+
 /** Renders the search field, which the "/" key focuses. */
-export function SearchField({ value, onChange }: Pick<FieldProps, "value" | "onChange">) {
+export function SearchField({ value, onChange, onSubmitted }: SearchFieldProps) {
   const field = useRef<HTMLInputElement>(null);
   useWindowEvent("keydown", (event) => {
     const isTyping = (event.target as HTMLElement).matches(
@@ -26,6 +31,8 @@ export function SearchField({ value, onChange }: Pick<FieldProps, "value" | "onC
       placeholder="Search…"
       value={value}
       onInput={(event) => onChange(event.currentTarget.value)}
+      onKeyDown={({ key, isComposing }) => onSubmitted(key === "Enter" && !isComposing)}
+      onBlur={() => onSubmitted(false)}
     />
   );
 }

@@ -2,7 +2,7 @@
 
 import { objectPagesAt } from "../../api/history.ts";
 import { SERVER } from "../../api/server.ts";
-import { type Entry, entryPages } from "../../api/objects.ts";
+import { type Entry, entryPages, type VersionId } from "../../api/objects.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted, formatCount } from "../../parts/format.ts";
 import type { FolderPermissions } from "../../parts/permissions.ts";
@@ -36,6 +36,11 @@ export interface ObjectProps {
   readonly revision: number;
   /** Called after the object is modified. */
   readonly onChange: () => void;
+}
+
+export interface VersionProps extends ObjectProps {
+  /** The version. Without an ID, it is the current one. */
+  readonly version: VersionId;
 }
 
 /** Browsers allow six connections per server. */

@@ -21,7 +21,8 @@ const TIMES = {
 
 /** A path that is empty or ends in a slash is shared as a folder, even if it is an object's key. */
 export function ShareDialog({ bucket, path }: { readonly bucket: string; readonly path: string }) {
-  const subject = path === folderOf(path)
+  const isFolder = path === folderOf(path);
+  const subject = isFolder
     ? `everything in ${bucket}/${path}, including files that are added later,`
     : "this object";
   const [seconds, secondsField] = useField("86400");
@@ -36,6 +37,12 @@ export function ShareDialog({ bucket, path }: { readonly bucket: string; readonl
           Anyone with the link can read {subject} until {formatDateTime(link.end)}{" "}
           at the latest. It ends earlier if you lose your own access{client.session.signIn &&
             " or your password changes"}.
+        </p>
+      )}
+      {link?.filesExpire && (
+        <p class="warning">
+          A lifecycle rule deletes {isFolder ? "the first of these files" : "this object"} on{" "}
+          {formatDateTime(link.filesExpire)}, before the link expires.
         </p>
       )}
     </Dialog>

@@ -13,6 +13,7 @@ import { linkTo } from "../../parts/route.ts";
 import { acceptsAll, useConfirmation } from "../../parts/use_confirmation.tsx";
 import { DeleteVersionDialog } from "./delete_version_dialog.tsx";
 import { RestoreDialog } from "./history_dialogs.tsx";
+import { LockDialog, mayChangeLock, VersionLock } from "./lock_facts.tsx";
 import type { ObjectProps } from "./selection.ts";
 
 interface VersionListProps extends ObjectProps {
@@ -40,6 +41,8 @@ export function VersionList(props: VersionListProps) {
   };
   const mayRestore = ({ isDeleted, stateId }: Version) =>
     isDeleted && stateId === undefined ? may.deleteVersions : may.write;
+  const isLockable = ({ isDeleted, versionId, stateId }: Version) =>
+    may.hasObjectLock && !isDeleted && versionId !== undefined && stateId === undefined;
   return (
     <section>
       <h3>Versions</h3>
@@ -54,6 +57,7 @@ export function VersionList(props: VersionListProps) {
                 {describeStart(version, history[index + 1])}
               </a>
               <small>{describeState(version, history[index - 1])}</small>
+              {isLockable(version) && <VersionLock {...props} version={version} />}
             </span>
             <span class="buttons">
               {version.isDeleted === version.isLatest && mayRestore(version) && (
@@ -68,6 +72,13 @@ export function VersionList(props: VersionListProps) {
                   icon="download"
                   label="Download this version"
                   onPress={() => startDownload(bucket, version)}
+                />
+              )}
+              {isLockable(version) && mayChangeLock(may) && (
+                <DialogButton
+                  icon="lock"
+                  label="Edit the lock of this version"
+                  dialog={<LockDialog {...props} version={version} />}
                 />
               )}
               {version.versionId && isVersioned && may.deleteVersions && (

@@ -6,6 +6,7 @@ import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
 import { counted, formatBytes, formatPeriod } from "../../parts/format.ts";
 import { formSetting } from "./setting.tsx";
+import { findWebsiteFault } from "./setting_faults.ts";
 
 const ALGORITHMS = {
   "": "Only on client request",
@@ -112,6 +113,7 @@ export const WEBSITE = formSetting({
     const redirects = document !== undefined && has(document, "RedirectAllRequestsTo");
     // After a conflict, the user's input can belong to the other kind of website.
     return {
+      findFault: findWebsiteFault,
       children: (
         <>
           {(redirects || values["host"]) && (

@@ -5,6 +5,7 @@ import { CORS_FORM, findOriginFault } from "../../forms/rule_forms.ts";
 import { node, splitList, textIn } from "../../forms/xml_tree.ts";
 import { Field } from "../../parts/field.tsx";
 import { describeWith, ruleSetting } from "./rule_setting.tsx";
+import { findCorsFault } from "./setting_faults.ts";
 
 const LOCAL = "Only pages on localhost, because the server has the default credentials";
 const DEFAULTS = { methods: "GET, HEAD", headers: "*", exposed: "ETag" };
@@ -16,6 +17,7 @@ export const CORS = ruleSetting({
   none: SERVER.usesDefaultKeys ? LOCAL : "Any origin",
   lastRuleWarning: SERVER.usesDefaultKeys ? "" : "Without a rule, every origin is allowed.",
   form: CORS_FORM,
+  findFault: findCorsFault,
   create: () => CORS_FORM.write(node("CORSRule"), DEFAULTS),
   describe(rule) {
     const { origins = "", methods, headers, exposed } = CORS_FORM.read(rule);

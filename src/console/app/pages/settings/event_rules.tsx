@@ -4,6 +4,7 @@ import { EVENT_FORM } from "../../forms/rule_forms.ts";
 import { node, splitList } from "../../forms/xml_tree.ts";
 import { Choice, Field } from "../../parts/field.tsx";
 import { describeWith, ruleSetting } from "./rule_setting.tsx";
+import { findEventFault } from "./setting_faults.ts";
 
 const CREATED = "s3:ObjectCreated:*";
 const TYPES: Readonly<Record<string, string>> = {
@@ -18,6 +19,7 @@ export const EVENTS = ruleSetting({
   hint: "Notifies webhooks when objects are created or deleted.",
   none: "No notifications",
   form: EVENT_FORM,
+  findFault: findEventFault,
   create: () => node("QueueConfiguration", [node("Event", CREATED)]),
   describe(rule) {
     const { target, events = "", prefix, suffix } = EVENT_FORM.read(rule);

@@ -6,12 +6,7 @@ import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
 import { capitalize, counted } from "../../parts/format.ts";
 import { describeWith, ruleSetting } from "./rule_setting.tsx";
-
-const DAY_FIELDS = {
-  objectDays: "Delete objects after days",
-  versionDays: "Delete noncurrent versions after days",
-  uploadDays: "Abort incomplete uploads after days",
-};
+import { DAY_LABELS, findLifecycleFault, isDayCount } from "./setting_faults.ts";
 
 export const LIFECYCLE = ruleSetting({
   name: "lifecycle",
@@ -19,6 +14,7 @@ export const LIFECYCLE = ruleSetting({
   hint: "Deletes old objects automatically.",
   none: "No rules",
   form: LIFECYCLE_FORM,
+  findFault: findLifecycleFault,
   create: () =>
     node("Rule", [
       node("ID", crypto.getRandomValues(new BigUint64Array(1)).join().padStart(20, "0")),
@@ -29,13 +25,13 @@ export const LIFECYCLE = ruleSetting({
   describe,
   render: ({ values, bind }) => (
     <>
-      {Object.entries(DAY_FIELDS).map(([name, label]) => (
+      {Object.entries(DAY_LABELS).map(([name, label]) => (
         <Field
           key={name}
           label={label}
           {...bind(name)}
           placeholder="Never"
-          fault={/^(?:[1-9]\d*)?$/.test(values[name] ?? "")
+          fault={!values[name] || isDayCount(values[name])
             ? undefined
             : "Enter a whole number of at least 1."}
         />

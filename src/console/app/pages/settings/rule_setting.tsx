@@ -28,6 +28,8 @@ interface RuleKind extends Pick<SettingKind, "title" | "hint"> {
   /** Returns a line that tells a rule from all others. */
   readonly describe: (rule: Tree) => string;
   readonly render: (editor: Editor<Tree>) => ComponentChildren;
+  /** Returns the message for a rule that the server would refuse. */
+  readonly findFault: (rule: Tree) => string | undefined;
   /** Returns the dialog that asks about the consequences of a rule, if it has any. */
   readonly ask?: (bucket: string, rule: Tree, props: QuestionProps) => ComponentChildren;
 }
@@ -88,8 +90,9 @@ function RuleDialog({ kind, bucket, opened, onSaved }: RulesProps & { readonly o
   const editor = useEditor({ ...source, id }, formForRule(kind.form, rule));
   const { document } = editor;
   const at = document === undefined ? -1 : findRule(document, rule);
+  const editedIn = (root: Tree) => root.children.at(at) ?? rule;
   const ask = (root: Tree, props: QuestionProps) => {
-    const edited = root.children.at(at) ?? rule;
+    const edited = editedIn(root);
     return !isSame(edited, document?.children[at]) && kind.ask?.(bucket, edited, props);
   };
   return (
@@ -97,6 +100,7 @@ function RuleDialog({ kind, bucket, opened, onSaved }: RulesProps & { readonly o
       title={`${kind.title}: ${at < 0 ? "new rule" : idOf(rule) || "rule"}`}
       action={at < 0 ? "Add rule" : "Save"}
       describe={(root) => describeAll(kind, root)}
+      findFault={(root) => kind.findFault(editedIn(root))}
       {...{ editor, ask, onSaved }}
     >
       {opened && at < 0 && (

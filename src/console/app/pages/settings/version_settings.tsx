@@ -8,15 +8,13 @@ import {
   VERSIONING_FORM,
 } from "../../forms/bucket_forms.ts";
 import { has, textIn, textsIn, type Tree } from "../../forms/xml_tree.ts";
+import { ComplianceDialog, RETENTION_MODES } from "../../parts/compliance.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
 import { counted } from "../../parts/format.ts";
+import { findLockFault } from "./setting_faults.ts";
 import { formSetting } from "./setting.tsx";
 
-const MODES = {
-  "": "No default retention",
-  GOVERNANCE: "Governance: administrators can still delete",
-  COMPLIANCE: "Compliance: no user can delete",
-};
+const MODES = { "": "No default retention", ...RETENTION_MODES };
 
 export const VERSIONING = formSetting({
   name: "versioning",
@@ -61,14 +59,24 @@ export const LOCK = formSetting({
   form: LOCK_FORM,
   describe(root) {
     const { enabled, retention } = LOCK_FORM.read(root);
-    const { mode, period, unit } = parseRetention(retention);
+    const terms = parseRetention(retention);
     if (!enabled) return "Off";
-    if (!mode) return "On, no default retention";
-    return `${counted(Number(period), unit === "Days" ? "day" : "year")} (${mode.toLowerCase()})`;
+    if (!terms.mode) return "On, no default retention";
+    return `${describePeriod(terms)} (${terms.mode.toLowerCase()})`;
   },
   suggest: () => ({ enabled: "Enabled" }),
-  render: ({ document, bind }) => ({
+  render: ({ document, bind }, bucket) => ({
     action: document?.children.length === 0 ? "Turn on object lock" : "Save",
+    findFault: findLockFault,
+    ask(edited, props) {
+      const { retention } = LOCK_FORM.read(edited);
+      const terms = parseRetention(retention);
+      const isChanged = retention !== (document && LOCK_FORM.read(document)["retention"]);
+      const effect = `No new version in ${bucket} can be deleted for ${describePeriod(terms)}.`;
+      return isChanged && terms.mode === "COMPLIANCE" && (
+        <ComplianceDialog {...props} effect={effect} />
+      );
+    },
     children: (
       <>
         {document?.children.length === 0 && (
@@ -84,6 +92,10 @@ export const LOCK = formSetting({
     ),
   }),
 });
+
+function describePeriod({ period, unit }: Retention): string {
+  return counted(Number(period), unit === "Days" ? "day" : "year");
+}
 
 interface RetentionProps {
   readonly value: string;

@@ -32,9 +32,8 @@ export function StatusPage() {
             <Icon name="check" />Nothing needs attention
           </p>
         )}
-        {error === undefined
-          ? <Problems problems={problems} onChange={reload} />
-          : <OutOfDate error={error} />}
+        <OutOfDate error={error} />
+        <Problems problems={error === undefined ? problems : []} onChange={reload} />
         {indexing !== undefined && (
           <p class="hint">
             Indexing existing files: {counted(indexing.filesAdded, "file")} added,{" "}

@@ -36,7 +36,10 @@ const USERS: ListKind<Entity> = {
   icon: "key",
   purpose: "Add a member to give a person some folders. Create a user to choose its policies.",
   load: () => listEntities("User"),
-  columns: [["Created", ({ created }) => formatDate(created)]],
+  columns: [
+    ["State", ({ isDisabled }) => isDisabled ? "Disabled" : "Enabled"],
+    ["Created", ({ created }) => formatDate(created)],
+  ],
   Create: (props) => <CreateEntity kind="User" {...props} />,
   Details: UserDialog,
 };
@@ -48,7 +51,6 @@ const GROUPS: ListKind<Entity> = {
   icon: "users",
   purpose: "The policies of a group apply to all of its members.",
   load: () => listEntities("Group"),
-  columns: [["State", ({ isDisabled }) => isDisabled ? "Disabled" : "Enabled"], ...USERS.columns],
   Create: (props) => <CreateEntity kind="Group" {...props} />,
   Details: GroupDialog,
 };
@@ -90,7 +92,12 @@ export function IamPage({ page }: { readonly page: (typeof TABS)[number][0] }) {
   );
 }
 
-function List<Item extends { readonly name: string }>({ kind }: { readonly kind: ListKind<Item> }) {
+interface Listed {
+  readonly name: string;
+  readonly isDisabled?: boolean;
+}
+
+function List<Item extends Listed>({ kind }: { readonly kind: ListKind<Item> }) {
   const { title, noun, load, Create, Details } = kind;
   const isUsers = noun === USERS.noun;
   const [open, setOpen] = useState<Item | string>();
@@ -118,7 +125,7 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
     return (
       <Table columns={{ Name: "", ...columns }}>
         {items.map((item) => (
-          <tr key={item.name}>
+          <tr key={item.name} class={item.isDisabled ? "disabled" : ""}>
             <td class="name">
               <button type="button" onClick={() => setOpen(item)}>
                 <Icon name={kind.icon} />

@@ -56,23 +56,25 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
       {hasBothKinds && <p class="hint">{SUSPENSION}</p>}
       <ul class="rules keys">
         {keys?.map((key) => {
-          const { id, created, isActive, isSuspended, lastUse, lastWrite } = key;
+          const { id, created, isActive, isSuspended, expires, isExpired, lastUse, lastWrite } =
+            key;
           const isInUse = id === keyOf(client.session);
           return (
             <li key={id}>
               <span>
                 <code>{id}</code> <small class="hint">created {formatDate(created)}</small>{" "}
                 {isInUse && <span class="badge">This session</span>}
-                {!isActive && <span class="badge">{isSuspended ? "Suspended" : "Inactive"}</span>}
+                {!isActive && <span class="badge">{describeInactive(key)}</span>}
                 <br />
                 <small class="hint">
                   {key.isServiceAccount && "Service account · "}
+                  {expires && !isExpired && `Expires ${formatMinute(expires)} · `}
                   Last use: {formatUse(lastUse)} · Last write: {formatUse(lastWrite)}
                 </small>
               </span>
               <span class="buttons">
                 {/* Users who deactivated their own session's key could not activate it again. */}
-                {!isInUse && (
+                {!isInUse && !isExpired && (
                   <Button kind="quiet" onPress={() => toggle(key)}>
                     {isActive || isSuspended ? "Deactivate" : "Activate"}
                     <span class="unseen">{` ${id}`}</span>
@@ -94,6 +96,11 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
       </ul>
     </section>
   );
+}
+
+function describeInactive({ expires, isExpired, isSuspended }: iam.AccessKey): string {
+  if (expires && isExpired) return `Expired ${formatMinute(expires)}`;
+  return isSuspended ? "Suspended" : "Inactive";
 }
 
 function formatUse(date: Date | undefined): string {
