@@ -19,7 +19,6 @@ import { ConflictDialog } from "../uploads/conflict_dialog.tsx";
 import { UploadPanel } from "../uploads/upload_panel.tsx";
 import { BucketsPage } from "./buckets_page.tsx";
 import { ObjectsPage } from "./objects/objects_page.tsx";
-import { ChangePasswordDialog } from "./password_dialogs.tsx";
 import { RestoreBanners } from "./restore_banners.tsx";
 import { SignIn, type SignInProps } from "./sign_in.tsx";
 import { StatusBanner } from "./status_banner.tsx";
@@ -33,6 +32,9 @@ const IamPage = lazy(async () => (await import("./users/iam_page.tsx")).IamPage)
 const OwnKeysPage = lazy(async () => (await import("./users/own_keys_page.tsx")).OwnKeysPage);
 const ReplicationPage = lazy(async () =>
   (await import("./replication/replication_page.tsx")).ReplicationPage
+);
+const ChangePasswordDialog = lazy(async () =>
+  (await import("./password_dialogs.tsx")).ChangePasswordDialog
 );
 
 /** Each link has its screen, icon and text, and the permission without which it is hidden. */
