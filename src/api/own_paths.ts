@@ -75,6 +75,7 @@ const NODE = { onlyWith: "cluster" } as const;
 const STORE = { needsStore: true, yieldsToBucket: true } as const;
 const CACHE: Traits = { name: "ChangeCache", ...STORE };
 const RESTORE: Traits = { name: "Restore", ...STORE };
+const MOVE: Traits = { name: "Move", ...STORE };
 const REPLICATION: Traits = { name: "Replication", yieldsToBucket: true };
 const TESTING: Traits = { name: "Testing", onlyWith: "testing", yieldsToBucket: true };
 
@@ -104,6 +105,9 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("POST", "consequences", USER_COMMAND, consequences, { ...RESTORE, name: "Consequences" }),
   row("POST", "zip", SIGNED, answerZip, { name: "DownloadZip", needsStore: true }),
   row("POST", "share", USER_COMMAND, createLink, { ...RESTORE, name: "Share" }),
+  row("POST", "move", USER_COMMAND, ofMoves("run"), MOVE),
+  row("GET", "move/jobs", SIGNED, ofMoves("listJobs"), MOVE),
+  row("POST", "move/cancel", USER_COMMAND, ofMoves("cancel"), MOVE),
   row("GET", "restore/reach", SIGNED, past.reach, RESTORE),
   row("POST", "restore/list", USER_COMMAND, ofServer(past.list), RESTORE),
   row("POST", "restore/moments", USER_COMMAND, ofServer(past.listMoments), RESTORE),
@@ -243,6 +247,12 @@ async function consequences(request: OwnRequest, signer: Authentication): Promis
 
 async function createLink(request: OwnRequest, signer: Authentication): Promise<object> {
   return await (await import("./share/create_link.ts")).createLink(request, signer);
+}
+
+function ofMoves(name: keyof typeof import("./console/move/move_endpoints.ts")) {
+  return ofServer<Authentication>(async (view, request, signer) =>
+    (await import("./console/move/move_endpoints.ts"))[name](view, request, signer)
+  );
 }
 
 function changeCache(action: "create" | "clear" | "remove" | "createArtifacts" | "listArtifacts") {

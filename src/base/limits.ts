@@ -30,6 +30,7 @@ export const LIMITS = {
   // entry count for files under 4 GiB.
   zipEntriesMax: 65_000,
   restoreOrderBytesMax: 2 * MiB, // the entries of one restore in the console
+  moveOrderBytesMax: 16 * MiB, // the selected names of one move or copy
   zipManifestBytesMax: 16 * MiB,
   pastPreviewBytesMax: 32 * MiB, // of a state in a copy, verified before any byte is sent
   consoleObjectsMax: 500_000, // per operation of the console, which holds their keys in memory

@@ -16,6 +16,7 @@ export type EndpointName =
   | "Replication"
   | "ChangeCache"
   | "Restore"
+  | "Move"
   | "Address"
   | "DownloadZip"
   | "Share"

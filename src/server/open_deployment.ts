@@ -4,7 +4,10 @@ import { createSharedLoad, type SharedLoad } from "../api/admission/shared_load.
 import { leaveEmptyLogs } from "../base/disk/data_dir.ts";
 import { reportStalls } from "../base/disk/disk.ts";
 import { diskFiles } from "../base/disk/files.ts";
-import { RestoreJobs } from "../copies/restore_jobs.ts";
+import { type RestoreJob, RESTORES } from "../copies/restore_job.ts";
+import { type JobKind, JobRegistry } from "../jobs/job_registry.ts";
+import { type MoveJob, MOVES } from "../jobs/move_job.ts";
+import type { UserJob } from "../jobs/user_job.ts";
 import { type BackgroundJobs, openJobs } from "./background/background_jobs.ts";
 import type { Config } from "./config/config.ts";
 import type { Deployment } from "./deployments/deployment.ts";
@@ -30,7 +33,8 @@ export interface OpenDeployment extends AsyncDisposable {
   readonly deployment: Deployment;
   readonly keys: ServerKeys;
   readonly jobs: BackgroundJobs;
-  readonly restores: RestoreJobs;
+  readonly restores: JobRegistry<RestoreJob>;
+  readonly moves: JobRegistry<MoveJob>;
   /** The counts of requests and connections, which all threads share. */
   readonly load: SharedLoad;
   /** Present only with `--testing`. */
@@ -60,8 +64,11 @@ export async function openDeployment(
     await openJobs(config, deployment, log, load, clock, usesMirrorWorkers),
   );
   opened.use(keepBlockingThread(log.loops));
-  const restores = opened.use(new RestoreJobs(deployment.store, deployment.cluster?.id, log));
+  const openRegistry = <Job extends UserJob>(kind: JobKind) =>
+    opened.use(new JobRegistry<Job>(kind, deployment.store, deployment.cluster?.id, log));
+  const restores = openRegistry<RestoreJob>(RESTORES);
+  const moves = openRegistry<MoveJob>(MOVES);
   const resources = opened.move();
-  const parts = { config, log, deployment, keys, jobs, restores, load, testingMode };
+  const parts = { config, log, deployment, keys, jobs, restores, moves, load, testingMode };
   return { ...parts, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

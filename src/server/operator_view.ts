@@ -34,6 +34,7 @@ export function createOperatorView(
     retireKey: keys.retire,
     resolveDamage: jobs.integrity.resolveDamage,
     restores,
+    moves: opened.moves,
     async restore(order, client) {
       const { restoreOrder } = await import("./recovery/restore_order.ts");
       return await restoreOrder({ ...await loadCopies(), restores, log }, order, client);

@@ -63,7 +63,7 @@ export async function startListening(
   { serve, followsLoad = false }: ListenOptions,
 ): Promise<ListeningServer> {
   const { gate, api, keyring, console, testing } = handler;
-  const { config, log, deployment, restores, load } = handler.opened;
+  const { config, log, deployment, restores, moves, load } = handler.opened;
   const onFault = (error: unknown): void => log.fault("-", error);
   await using opened = new AsyncDisposableStack();
   opened.use(handler.opened);
@@ -94,6 +94,7 @@ export async function startListening(
   if (consolePort !== undefined) console.port = consolePort.http.addr.port;
   opened.defer(async () => {
     void restores.interrupt();
+    void moves.interrupt();
     deployment.endStreams();
     handler.state.running?.activity.endTraces();
     testing?.endFaults();

@@ -35,6 +35,15 @@ export interface FolderTree {
    * keeps a folder with noncurrent versions, which may return and then need its protection.
    */
   removeFolder(bucket: string, prefix: string): Promise<void>;
+  /**
+   * Creates the missing directories of the folder `to` after those of `from`, with the access that
+   * a rename would leave to them. Both keys end with a slash.
+   */
+  copyFolders(from: KeyAddress, to: KeyAddress): Promise<void>;
+  /** Throws ObjectParentIsFile if a write of the key would, because a file is in its way. */
+  requireFolderNames(target: KeyAddress): Promise<void>;
+  /** Finds the symbolic links among these objects and in these folders, before they move. */
+  trackLinks(bucket: string, keys: readonly string[]): Promise<MovingLinks>;
   /** Resolves when the files show all committed changes. */
   flush(): Promise<void>;
   /**
@@ -66,6 +75,17 @@ export interface FolderTree {
     afterMs: number,
     add: (key: string) => void,
   ): Promise<number>;
+}
+
+/** The symbolic links of a selection that is moving. */
+export interface MovingLinks {
+  /**
+   * Notes that an object or a folder has moved, or has left the bucket if `to` is undefined. Each
+   * link then leads to the same file as before, wherever both are now.
+   */
+  follow(from: string, to: string | undefined): Promise<void>;
+  /** Returns the links that could not be rewritten, by their paths in the bucket. */
+  listFaults(): readonly { readonly path: string; readonly reason: string }[];
 }
 
 /** An entry that a restore creates or names, and that is not an object. */

@@ -111,7 +111,7 @@ export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
 export const BUSY_FILE_BYTES_MIN = 1 * MiB;
 
 /** The request for `KeyIndex.rename`, with the rules of S3 as callbacks. */
-export interface Rename extends Pick<api.RenameRequest, "bucket" | "from" | "to"> {
+export interface Rename extends Pick<api.RenameRequest, "bucket" | "from" | "to" | "repairsLinks"> {
   /** Whether the renamed object replaces the one at `to`, which is then passed to `admit`. */
   readonly mayReplace: boolean;
   /** Throws unless the objects may be renamed. No request can change them during the rename. */

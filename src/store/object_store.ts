@@ -385,6 +385,8 @@ export interface RenameRequest {
   /** The condition for the object at `to`, which is replaced only if `ifMatch` is given. */
   readonly condition?: WriteCondition | undefined;
   readonly cause?: Cause;
+  /** Whether the caller repairs the symbolic links that the rename breaks. See `MovingLinks`. */
+  readonly repairsLinks?: boolean | undefined;
 }
 
 export interface CopyPlan {

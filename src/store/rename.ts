@@ -34,6 +34,7 @@ export async function rename<Blob>(core: StoreCore<Blob>, request: RenameRequest
       from,
       to,
       mayReplace,
+      repairsLinks: request.repairsLinks,
       async admit(objects, nowMs, replaced) {
         await admitAll(request, objects, nowMs);
         checkCondition(replaced, condition);

@@ -33,7 +33,8 @@ Deno.test("only health is public, and ordinary users are admitted only to object
   assertEquals(await listAdmitted("writer"), [
     ...["health", "restore", "restore/jobs", "restore/cancel", "address", "folders", "permissions"],
     ...["public-access", "consequences"],
-    ...["zip", "share", "restore/reach", "restore/list", "restore/moments", "restore/content"],
+    ...["zip", "share", "move", "move/jobs", "move/cancel"],
+    ...["restore/reach", "restore/list", "restore/moments", "restore/content"],
   ]);
 });
 

@@ -613,4 +613,14 @@ export const DELETIONS: readonly Break[] = [
       "a bucket that was deleted while its copy kept no past expires after an answer",
     ],
   },
+  {
+    row: "The source of a move",
+    name: "a move deletes a source that was replaced after its copy",
+    file: "api/console/move/transfer_file.ts",
+    change: ["{ ifMatch: copied.etag, ifCurrent: copied }", "{}"],
+    caughtBy: [
+      "server/move_jobs.test.ts",
+      "a file that changes while the job runs is neither lost nor replaced",
+    ],
+  },
 ];

@@ -706,6 +706,24 @@ export const FSYNCS: readonly Break[] = [
     ],
   },
   {
+    name: "the new folders of a move are not synced",
+    file: "standalone/objects/copied_folders.ts",
+    change: ["await tree.folderSyncs.sync(", "void ("],
+    caughtBy: [
+      "faults/durability/file_store.test.ts",
+      "the folders and links that a move makes are durable",
+    ],
+  },
+  {
+    name: "a link that follows its target is not synced",
+    file: "standalone/objects/moving_links.ts",
+    change: ["await tree.folderSyncs.sync(", "void ("],
+    caughtBy: [
+      "faults/durability/file_store.test.ts",
+      "the folders and links that a move makes are durable",
+    ],
+  },
+  {
     name: "a rename is not synced",
     file: "standalone/objects/file_renames.ts",
     change: ["await tree.folderSyncs.sync(tree.absolute(bucket, folder));", ""],

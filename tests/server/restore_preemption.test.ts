@@ -2,7 +2,9 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { DAY_MS } from "../../src/base/quantities.ts";
-import { RestoreJobs } from "../../src/copies/restore_jobs.ts";
+import { RESTORES } from "../../src/copies/restore_job.ts";
+import { runRestoreJob } from "../../src/copies/restore_jobs.ts";
+import { JobRegistry } from "../../src/jobs/job_registry.ts";
 import { writeSystemRecord } from "../../src/jobs/system_record.ts";
 import { openTestServer } from "../support/clients/s3_client.ts";
 import { until } from "../support/until.ts";
@@ -10,11 +12,18 @@ import { until } from "../support/until.ts";
 const REPORT = { account: { failed: 0, leftOut: 0, notVerified: 0, items: [] } };
 
 async function openJobs() {
-  const jobs = new RestoreJobs((await openTestServer()).store, undefined, { notice() {} });
+  const jobs = new JobRegistry(RESTORES, (await openTestServer()).store, undefined, {
+    notice() {},
+  });
   const run = (owner, path, work = () => Promise.resolve(REPORT)) => {
     const access = { isAdmin: owner === "admin", mayWrite: () => !owner.startsWith("reader") };
     const client = { owner, access, emit: () => Promise.resolve() };
-    return jobs.run({ bucket: "bkt", path }, client, work);
+    return runRestoreJob(
+      { restores: jobs, log: { notice() {} } },
+      { bucket: "bkt", path },
+      client,
+      work,
+    );
   };
   /** Starts a job that runs until it is stopped. `ended` resolves with the reason. */
   const start = async (owner, path, plannedFiles?) => {
@@ -78,6 +87,6 @@ Deno.test("a lost node's restore that is dated in the future counts as interrupt
   const updatedMs = Date.now() + DAY_MS;
   const job = { id: "1", bucket: "bkt", path: "", state: "running", nodeId: "lost", updatedMs };
   await writeSystemRecord(store, "restores.json", [job], undefined);
-  const jobs = await new RestoreJobs(store, "own", { notice() {} }).list();
+  const jobs = await new JobRegistry(RESTORES, store, "own", { notice() {} }).list();
   assertEquals(jobs.map(({ state }) => state), ["interrupted"]);
 });

@@ -11,7 +11,9 @@ import type {
   SendState,
   StateAddress,
 } from "../../copies/restore/plan/restore_contract.ts";
-import type { RestoreClient, RestoreOrder, RestoreRegistry } from "../../copies/restore_job.ts";
+import type { RestoreClient, RestoreJob, RestoreOrder } from "../../copies/restore_job.ts";
+import type { JobRegistry } from "../../jobs/job_registry.ts";
+import type { MoveJob } from "../../jobs/move_job.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { Reply } from "../protocol/reply.ts";
@@ -45,7 +47,8 @@ export interface OperatorView {
   resolveDamage(target: KeyAddress, keep: "file" | "copy"): Promise<string>;
   /** Restores from the server's copies. Only a preview or a download stops with its client. */
   restore(order: RestoreOrder, client: RestoreClient): Promise<RestoreReport>;
-  readonly restores: RestoreRegistry;
+  readonly restores: JobRegistry<RestoreJob>;
+  readonly moves: JobRegistry<MoveJob>;
   listPast(request: ListRequest, access: PastAccess, emit: Emit): Promise<void>;
   readPast(address: StateAddress, access: PastAccess, send: SendState): Promise<void>;
   /** Returns the absolute path of a bucket's files, or undefined in a cluster. */

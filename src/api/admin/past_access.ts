@@ -2,7 +2,11 @@
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { ignoreCodes, S3Error } from "../../base/errors.ts";
-import { openIncomingRequest, type QueryParameter } from "../../base/http/incoming_request.ts";
+import {
+  type IncomingRequest,
+  openIncomingRequest,
+  type QueryParameter,
+} from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { PastAccess } from "../../copies/restore/past_access.ts";
 import { findGrantedMs } from "../iam/member_grants.ts";
@@ -82,6 +86,13 @@ export async function authorizePast(
   };
 }
 
+/** Removes the headers and parameters with which an admin request could satisfy a condition. */
+export function withoutIneffective(request: IncomingRequest): IncomingRequest {
+  const headers = new Map([...request.headers].filter(([name]) => !INEFFECTIVE_HEADER.test(name)));
+  const query = request.query.filter(({ name }) => SIGNATURE_PARAMETER.test(name));
+  return { ...request, headers, query };
+}
+
 async function decideAccess(
   { raw, requestId, progress, services }: AdminRequest,
   caller: Caller,
@@ -89,14 +100,12 @@ async function decideAccess(
 ): Promise<PastAccess> {
   const isFullAdmin = isAdmin(caller) && !hasPolicies(caller);
   if (isFullAdmin && services.store.knownPolicy(bucket) === undefined) return FULL_ACCESS;
-  const incoming = openIncomingRequest(raw, requestId, progress.sender);
-  const headers = new Map([...incoming.headers].filter(([name]) => !INEFFECTIVE_HEADER.test(name)));
-  const signature = incoming.query.filter(({ name }) => SIGNATURE_PARAMETER.test(name));
+  const incoming = withoutIneffective(openIncomingRequest(raw, requestId, progress.sender));
   const turn = new TimeSlice();
   // Each decision stands for one S3 request, and gets the step budget of one.
   const contextOf = (query: QueryParameter[] = []): AuthorizationContext => {
     const effort = { left: LIMITS.policyStepsMax };
-    const request = { ...incoming, headers, query: [...query, ...signature], effort };
+    const request = { ...incoming, query: [...query, ...incoming.query], effort };
     return { caller, request, services, turn };
   };
   const allows = (access: Omit<Access, "bucket">, query?: QueryParameter[]): Promise<boolean> =>

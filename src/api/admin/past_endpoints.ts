@@ -45,7 +45,6 @@ export interface PastRequest extends AdminRequest {
 }
 
 type Place = Pick<FolderRequest, "bucket" | "path" | "targetId">;
-type EmitAny = (event: RestoreEvent | MomentsEvent) => Promise<void>;
 
 export const DATE_MS_MAX = 8.64e15;
 /** The interval of the empty lines that keep clients and proxies from timing out. */
@@ -81,7 +80,7 @@ export async function list(
     throw invalidArgument("depth must be level or all, or file with a path.");
   }
   const access = await admit(request, signer, place);
-  return streamEvents(async (emit) => {
+  return streamEvents<RestoreEvent | MomentsEvent>(async (emit) => {
     await view.listPast({ ...place, depth, atMs }, access, emit);
     return { kind: "listed" };
   });
@@ -107,7 +106,7 @@ export async function listMoments(
   });
   const moments = new Moments(reachMs ?? 0);
   const depth = /[^/]$/.test(place.path) ? "file" : "all";
-  return streamEvents(async (emit) => {
+  return streamEvents<RestoreEvent | MomentsEvent>(async (emit) => {
     let keys = 0;
     await view.listPast({ ...place, depth }, access, async (event) => {
       if (event.kind !== "history") return await emit(event);
@@ -209,7 +208,9 @@ function contentHeaders(key: string, { size, modifiedMs }: ObjectInfo, type: str
 }
 
 /** Answers with one event per line. `work` returns the last event. */
-export function streamEvents(work: (emit: EmitAny) => Promise<RestoreEvent>): Reply {
+export function streamEvents<Event>(
+  work: (emit: (event: Event) => Promise<void>) => Promise<Event>,
+): Reply {
   const { readable, writable } = new TextEncoderStream();
   const writer = writable.getWriter();
   // The events of concurrent keys share a write, which costs more than encoding one of them.
@@ -218,7 +219,7 @@ export function streamEvents(work: (emit: EmitAny) => Promise<RestoreEvent>): Re
     concurrency: 1,
     itemsMax: Infinity,
   });
-  const emit: EmitAny = (event) => lines.add(`${JSON.stringify(event)}\n`);
+  const emit = (event: unknown): Promise<void> => lines.add(`${JSON.stringify(event)}\n`);
   // A write fails only if the client has disconnected.
   const ignore = (): void => {};
   const timer = setInterval(() => writer.write("\n").catch(ignore), KEEP_ALIVE_MS);

@@ -9,7 +9,7 @@ import {
   type RestoreOrder,
   statusOf,
 } from "../../copies/restore_job.ts";
-import type { Selection } from "../../copies/restore/plan/restore_contract.ts";
+import type { RestoreEvent, Selection } from "../../copies/restore/plan/restore_contract.ts";
 import { isKey } from "../../store/names.ts";
 import { isVersionId, readTime } from "../../store/version_id.ts";
 import type { Authentication } from "../auth/authenticate.ts";
@@ -41,7 +41,7 @@ export async function run(
     throw accessDenied("Only the administrator may choose a copy or download a restore.");
   }
   const owner = ownerOf(signer);
-  return streamEvents(async (emit) => ({
+  return streamEvents<RestoreEvent>(async (emit) => ({
     kind: "done",
     report: await view.restore(order, { owner, access, emit }),
   }));
@@ -95,7 +95,7 @@ async function selectOwn(
 }
 
 /** Distinguishes a service account from its user, because it may have fewer rights. */
-function ownerOf({ caller }: Authentication): string {
+export function ownerOf({ caller }: Authentication): string {
   if (caller.kind === "anonymous") return "";
   const { identity, accessKeyId } = caller;
   return identity === undefined || identity.isServiceAccount ? accessKeyId : identity.id;

@@ -4,7 +4,7 @@ import type { DiskStatus } from "../../base/disk/disk_status.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { ProblemReport } from "../../base/problem.ts";
 import type { RunStatus } from "../../base/async/run_record.ts";
-import type { RestoreStatus } from "../../copies/restore_job.ts";
+import type { UserJobStatus } from "../../jobs/user_job.ts";
 import type { RecorderStatus } from "../../jobs/quotas/quota_report.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
@@ -39,7 +39,7 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly bucketsWithoutTarget?: readonly string[];
   readonly scrub?: ScrubStatus;
   /** The running and the recent restores of all nodes. Absent if there are none. */
-  readonly restores?: readonly RestoreStatus[];
+  readonly restores?: readonly UserJobStatus[];
 
   // Standalone servers only.
   readonly freeBytes?: number;

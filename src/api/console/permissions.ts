@@ -6,6 +6,7 @@
  * because they can depend on a request that the user has yet to make. The answer enforces nothing.
  */
 
+import { TimeSlice } from "../../base/async/concurrency.ts";
 import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
 import { findQuery, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
@@ -22,6 +23,7 @@ import type { SignedCaller } from "../auth/keyring.ts";
 import type { Need } from "../protocol/operation.ts";
 import { grantsByRole, isAdmin, isOwner } from "../s3/access.ts";
 import { isAllowedByAcl } from "../s3/acl/acl_rights.ts";
+import { SETTINGS } from "./setting_actions.ts";
 
 export interface ServerPermissions {
   /** Whether the caller has every permission, also in every folder. */
@@ -41,6 +43,8 @@ export interface FolderPermissions {
   /** Whether the bucket is served read-only, so that no policy can permit a change. */
   readonly isReadOnly?: boolean;
   readonly write: boolean;
+  /** The files in the folder that the policy lets anyone read. Only an uploader is told. */
+  readonly publicReads?: "all" | "some" | undefined;
   readonly delete: boolean;
   readonly deleteVersions: boolean;
   readonly bypassGovernance: boolean;
@@ -62,13 +66,6 @@ interface Asker {
   /** The caller's identity policies. */
   readonly own: Policy | undefined;
 }
-
-/** The actions behind the console's settings screen, except those that clients need to work. */
-export const SETTINGS = [
-  ...["BucketPolicy", "BucketAcl", "BucketCORS", "BucketNotification", "BucketQuota"],
-  ...["BucketWebsite", "BucketObjectLockConfiguration", "EncryptionConfiguration"],
-  "LifecycleConfiguration",
-].flatMap((noun) => [`Get${noun}`, `Put${noun}`]).concat("PutBucketVersioning", "DeleteBucket");
 
 export async function answerPermissions(
   admin: AdminRequest,
@@ -93,7 +90,8 @@ export async function answerPermissions(
   if (!isOperatorBucketName(name)) throw invalidArgument("bucket must name a bucket.");
   const bucket = await store.findBucket(name);
   const granted = bucket?.policy === undefined ? undefined : findPolicy(bucket.policy, name);
-  const folderArn = `${S3_ARN}${name}/${findQuery(request, "prefix") ?? ""}`;
+  const prefix = findQuery(request, "prefix") ?? "";
+  const folderArn = `${S3_ARN}${name}/${prefix}`;
   const may = (covers: (pattern: string) => boolean) => (need: Need, ...actions: string[]) =>
     grantsByRole(caller, need) || (bucket !== undefined && isOwner(caller, bucket)) ||
     actions.some((action) =>
@@ -105,9 +103,14 @@ export async function answerPermissions(
   const isReadOnly = isReadOnlyBucket(name);
   const hasObjectLock = bucket !== undefined && findDefaultRetention(bucket) !== undefined;
   const isLockable = hasObjectLock && !isReadOnly;
+  const write = !isReadOnly && inFolder("write", "PutObject");
+  const asking = { caller, request, services, turn: new TimeSlice() };
   return {
     isReadOnly,
-    write: !isReadOnly && inFolder("write", "PutObject"),
+    write,
+    publicReads: write && bucket?.policy !== undefined
+      ? await (await import("./public_access.ts")).findPublicReads(asking, bucket, prefix)
+      : undefined,
     delete: !isReadOnly && inFolder("write", "DeleteObject"),
     deleteVersions: !isReadOnly && inFolder("write", "DeleteObjectVersion"),
     bypassGovernance: inFolder("own", "BypassGovernanceRetention"),

@@ -25,7 +25,7 @@ import { grantsOf, isPublicGrant, type Permission } from "../protocol/headers/gr
 import { type AuthorizationContext, isAllowed, isRestricted } from "../s3/access.ts";
 import { grantsInForce } from "../s3/acl/acl_rights.ts";
 import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
-import { SETTINGS } from "./permissions.ts";
+import { SETTINGS } from "./setting_actions.ts";
 
 export type PublicAction = keyof typeof ACTIONS | "other";
 
@@ -488,4 +488,44 @@ function isPrefixFact(fact: string): boolean {
 /** Returns whether a fact is the same for all anonymous clients. */
 function isCallerFact(fact: string): boolean {
   return /^aws:(?:username|userid|principal)/i.test(fact);
+}
+
+/** Returns the patterns, relative to a folder, by which the policy lets anyone read in it. */
+export async function listPublicReads(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  prefix: string,
+): Promise<string[]> {
+  if (asking.services.keyring.forAllRequests || !hasOpenGrantIn(bucket, prefix)) return [];
+  const start = prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`);
+  return (await listReads(asking, bucket, prefix)).filter(isInForce)
+    .map(({ pattern }) => pattern.slice(start.length));
+}
+
+/** Returns whether the policy lets anyone read all files that are directly in a folder, or some. */
+export async function findPublicReads(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  prefix: string,
+): Promise<"all" | "some" | undefined> {
+  const patterns = await listPublicReads(asking, bucket, prefix);
+  if (patterns.includes("*")) return "all";
+  return patterns.some((it) => !it.includes("/")) ? "some" : undefined;
+}
+
+/** Returns a function that says whether the policy may let anyone read a key. */
+export function openReadCheck(
+  bucket: BucketInfo,
+): (asking: AuthorizationContext, key: string) => Promise<boolean> {
+  const lucky = assuming(bucket, "best");
+  return async (asking, key) => {
+    if (asking.services.keyring.forAllRequests || !hasOpenGrantIn(bucket, key)) return false;
+    const allows = (caller: Caller) =>
+      allowsProbe({ ...asking, caller }, lucky, { action: "read", key });
+    return await allows({ kind: "anonymous" }) || await allows(STRANGER);
+  };
+}
+
+function hasOpenGrantIn(bucket: BucketInfo, prefix: string): boolean {
+  return statementsOf(bucket).some((it) => isOpenGrant(it) && reaches(it, bucket, prefix));
 }

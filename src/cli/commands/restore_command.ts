@@ -20,7 +20,8 @@ import {
   type RestoreReport,
   timeOf,
 } from "../../copies/restore/plan/restore_contract.ts";
-import { describeRestore, type RestoreStatus } from "../../copies/restore_job.ts";
+import { describeRestore } from "../../copies/restore_job.ts";
+import type { UserJobStatus } from "../../jobs/user_job.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RestoreConfig } from "../../server/config/restore.ts";
 import { pathToKey } from "../../standalone/files/key_path.ts";
@@ -84,7 +85,7 @@ async function cancel(
   { config, print }: Transfer,
   { bucket, path }: RestoreConfig,
 ): Promise<number> {
-  const { jobs } = await postCommand<{ jobs: RestoreStatus[] }>(config, "restore/cancel", {
+  const { jobs } = await postCommand<{ jobs: UserJobStatus[] }>(config, "restore/cancel", {
     bucket,
     path,
   });

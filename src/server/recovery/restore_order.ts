@@ -2,18 +2,17 @@
 
 import { pollIfDue } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { Emit, RestoreReport } from "../../copies/restore/plan/restore_contract.ts";
 import type { RestoreClient, RestoreOrder } from "../../copies/restore_job.ts";
 import type { RunningServer } from "./destination.ts";
-import type { RestoreJobs, RestoreWork } from "../../copies/restore_jobs.ts";
+import { type RestoreServer, type RestoreWork, runRestoreJob } from "../../copies/restore_jobs.ts";
 import { restoreOnline } from "./restore_online.ts";
 import { withUndoVerdict } from "./undo_verdict.ts";
 import { concealFrom } from "./user_limits.ts";
 
 export async function restoreOrder(
-  server: RunningServer & { readonly restores: RestoreJobs; readonly log: Log },
+  server: RunningServer & RestoreServer,
   order: RestoreOrder,
   client: RestoreClient,
 ): Promise<RestoreReport> {
@@ -41,7 +40,7 @@ export async function restoreOrder(
   const work: RestoreWork = (send, onPlan) =>
     withUndoVerdict(server, order, access, send, (emit) => restoreEntries(emit, onPlan));
   if (isDryRun || isDownload) return await work(client.emit, () => {});
-  return await server.restores.run(order, client, work);
+  return await runRestoreJob(server, order, client, work);
 }
 
 function addReports(a: RestoreReport, b: RestoreReport): RestoreReport {

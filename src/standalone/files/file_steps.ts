@@ -20,6 +20,7 @@ import type { FileTree } from "./file_tree.ts";
 import { makeKeyFolder, removeUnused } from "./folder_access.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import { choosePath } from "./new_paths.ts";
+import { makeFolder as makeRecordedFolder } from "./restored_folders.ts";
 
 /** Returns the bytes of a small object, or undefined if its file is missing. */
 export function readObject(
@@ -72,6 +73,13 @@ export function hasEntry({ files }: FileTree, path: string): boolean {
 export function makeFolder(tree: FileTree, bucket: string, path: string): void {
   tree.names.lock();
   makeKeyFolder(tree, bucket, path);
+}
+
+export function makeFolderWithAccess(tree: FileTree, path: string, access: FileAccess): void {
+  const { mode, acl = "", defaultAcl = "" } = access;
+  tree.names.lock();
+  // The server must be able to fill the folder.
+  makeRecordedFolder(tree.files, path, { ...access, mode: mode | 0o700, acl, defaultAcl });
 }
 
 /** Removes a folder if it is empty and that is permitted. Returns whether it did. */

@@ -27,6 +27,7 @@
  * `checkPathLength` enforces.
  */
 
+import { parentOf } from "../../base/disk/paths.ts";
 import { Buffer } from "node:buffer";
 import { unlessThrown } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -321,4 +322,9 @@ function unescapeAll(text: string): string | undefined {
 
 function percent(character: string): string {
   return PERCENT[character.charCodeAt(0)] ?? character;
+}
+
+/** Returns the plain path of an object's file, or of a folder if the key ends with a slash. */
+export function entryToPath(key: string): string {
+  return key.endsWith("/") ? parentOf(keyToPath(`${key}x`)) : keyToPath(key);
 }

@@ -134,7 +134,7 @@ export function makeUsualFolder(files: Files, path: string): boolean {
  * Gives a new folder its access before its name. After a crash, the next restore would otherwise
  * take it for an existing folder, and leave it open.
  */
-function makeFolder(files: Files, path: string, folder: Folder): void {
+export function makeFolder(files: Files, path: string, folder: Omit<Folder, "prefix">): void {
   const { mode } = folder;
   if (mode === undefined) {
     makeUsualFolder(files, path);

@@ -218,7 +218,10 @@ export class FileRenames {
       for await (const { path, isLink } of entries.walk(move.from)) {
         const key = pathToKey(path)?.key;
         const row = key === undefined ? undefined : await this.#findRow(bucket, key);
-        if (isLink && await entries.misleadsLink(whole, path, row !== undefined)) {
+        if (
+          isLink && !rename.repairsLinks &&
+          await entries.misleadsLink(whole, path, row !== undefined)
+        ) {
           obstacle = cannotRename(`The symbolic link ${path} would no longer lead to its target`);
         }
         if (row === undefined) continue;

@@ -28,8 +28,11 @@ import {
 import { prefixEnd } from "../../store/names.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { describesFile } from "../../store/rows/object_row.ts";
+import { copyFolders } from "./copied_folders.ts";
 import { removeDeletedFolder } from "./deleted_folders.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
+import { trackLinks } from "./moving_links.ts";
+import { requireFolderNames } from "./owners_files.ts";
 import { linkBlob } from "./restored_blob.ts";
 import type { BucketRoot } from "../files/bucket_places.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "../files/key_path.ts";
@@ -83,6 +86,10 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     },
     link: (from, md5) => linkBlob(context, from, md5),
     removeFolder: (bucket, prefix) => removeDeletedFolder(context, bucket, prefix),
+    copyFolders: (from, to) => copyFolders(context, from, to),
+    requireFolderNames: async ({ bucket, key }) =>
+      await look(() => requireFolderNames(context, bucket, key)),
+    trackLinks: (bucket, keys) => trackLinks(context, bucket, keys),
     flush: () => journal.flush(),
     findPath: async ({ bucket, key }) =>
       await look(() =>

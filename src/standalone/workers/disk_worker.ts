@@ -20,6 +20,7 @@ import { BucketPlaces, protectFolders } from "../files/bucket_places.ts";
 import * as fileSteps from "../files/file_steps.ts";
 import { FileTree } from "../files/file_tree.ts";
 import { inheritAccess, removeNewFile } from "../files/folder_access.ts";
+import * as linkSteps from "../files/link_steps.ts";
 import { isProtected } from "../files/protected_files.ts";
 import { VERSION_STEPS } from "../files/version_files.ts";
 import { applySentEntry, type SentEntry } from "../journal/apply_entry.ts";
@@ -35,6 +36,7 @@ const WORKER_NAME = "zs3 disk";
 /** Every function that is passed to `FileTree.run`, or named in `StoreDisks.ask`. */
 const STEPS: readonly ((tree: FileTree, ...values: never[]) => unknown)[] = [
   ...Object.values(fileSteps),
+  ...Object.values(linkSteps),
   ...VERSION_STEPS,
   ...RESTORE_STEPS,
   ...RECOVERY_STEPS,

@@ -148,7 +148,7 @@ export async function testRichSettings(step, user): Promise<void> {
     await press("Rename");
     await sees("A retention or legal hold does not follow a moved object.");
     await press("Cancel");
-    await sees("It stays where it is, with its lock.");
+    await sees("Nothing was renamed.");
     assertEquals(await user.read("/held/case/b.txt"), "b");
     assertEquals((await server.send("HEAD", "/held/closed/b.txt")).status, 404);
     await press("Rename", "Continue");
@@ -204,7 +204,7 @@ export async function testRichSettings(step, user): Promise<void> {
       await press("Rename");
       await sees("Moving them resets the ACLs to private");
       await press("Cancel");
-      await sees("It stays where it is, with its ACL.");
+      await sees("Nothing was renamed.");
       assertEquals(await user.anonymous("GET", "/held/open.txt"), 200);
       assertEquals((await server.send("HEAD", "/held/moved.txt")).status, 404);
       await press("Rename", "Continue");

@@ -10,8 +10,6 @@ const LINK = "A symbolic link will become a copy of the file that it points to."
 const UNPROTECTED =
   "Deleting an object that starts with keep/ will then permanently delete its copy";
 
-const namesIn = (folder) => [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
-
 /** The server must have a mirror, which the last step removes. */
 export async function testSideEffects(step, user, { url, dataDir }): Promise<void> {
   const { server, press, fill, sees, seesDialogs } = user;
@@ -56,226 +54,23 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
     assertEquals(await user.read("/links/link"), "plain");
   });
 
-  await step("a move asks about links first, and moves their targets last", async () => {
-    const folder = `${dataDir}/moving`;
-    const links = Object.entries({ cover: "album/photo", shortcut: "file" });
-    await server.must("PUT", "/moving");
-    await server.must("PUT", "/moving/deep/a", "a");
-    await setVersioning("moving", "Enabled");
-    await server.must("PUT", "/moving/gone", "a");
-    await server.must("DELETE", "/moving/gone");
-    Deno.mkdirSync(`${folder}/album`, { mode: 0o700 });
-    for (const [name, key] of links) {
-      Deno.writeTextFileSync(`${folder}/${key}`, key);
-      Deno.symlinkSync(key, `${folder}/${name}`);
-    }
-    await user.open("objects/moving/", "album");
-    await press("Show deleted");
-    await sees("gone");
-    for (const name of ["album/", "file", "cover", "shortcut"]) await user.select(name);
-    await press("Move", "deep/");
-    await sees("moving/deep/");
-    await press("Move");
-    await sees("A symbolic link can become a copy of the file that it points to");
-    await press("Cancel");
-    await sees("Nothing was moved.");
-    for (const [name, key] of links) assertEquals(await user.read(`/moving/${name}`), key);
-    await press("Move", "Continue");
-    await seesDialogs(0);
-    for (const [name, key] of links) {
-      assertEquals(await user.read(`/moving/deep/${name}`), key);
-      assertEquals(await user.read(`/moving/deep/${key}`), key);
-    }
-    assertEquals(Deno.statSync(`${folder}/deep/album`).mode & 0o777, 0o700);
-    assertEquals(namesIn(folder), ["deep"]);
-  });
-
-  await step("a link follows a target that moves with another folder", async () => {
-    const folder = `${dataDir}/moving`;
-    for (const name of ["albums", "best", "pinned"]) Deno.mkdirSync(`${folder}/${name}`);
-    Deno.writeTextFileSync(`${folder}/albums/photo`, "a");
-    Deno.symlinkSync("../albums/photo", `${folder}/best/pick`);
-    Deno.symlinkSync(`${folder}/albums/photo`, `${folder}/pinned/pick`);
-    const grant = { ...allow("s3:GetObject", "arn:aws:s3:::moving/albums/*"), Principal: "*" };
-    await server.must("PUT", "/moving?policy", JSON.stringify(policy(grant)));
-    await user.open("objects/moving/", "pinned");
-    for (const name of ["albums/", "best/", "pinned/"]) await user.select(name);
-    await press("Move", "deep/");
-    await sees("moving/deep/");
-    await press("Move");
-    await sees("A new folder for best/, pinned/ gets the default mode and group on disk.");
-    await press("Continue");
-    await sees("3 objects moved");
-    assertEquals((await server.send("GET", "/moving?policy")).status, 404);
-    for (const key of ["albums/photo", "best/pick", "pinned/pick"]) {
-      assertEquals(await user.read(`/moving/deep/${key}`), "a");
-    }
-    assertEquals(namesIn(folder), ["deep"]);
-  });
-
-  const rename = async (entry, name, bucket = "renaming") => {
-    await user.open(`objects/${bucket}/`, entry.replace("/", ""));
-    await user.select(entry);
-    await press("Rename");
-    await fill("New name", name);
-    await press("Rename");
-  };
-
-  await step("a rename that keeps every link intact asks nothing", async () => {
-    await server.must("PUT", "/renaming");
-    await server.must("PUT", "/renaming/trip/photo", "ours");
-    await user.read("/renaming/trip/photo");
-    Deno.symlinkSync("photo", `${dataDir}/renaming/trip/cover`);
-    await rename("trip/", "tour");
-    await sees("2 objects renamed");
-    assertEquals(Deno.readLinkSync(`${dataDir}/renaming/tour/cover`), "photo");
-  });
-
-  await step("a merge without a taken name keeps its links", async () => {
-    const folder = `${dataDir}/renaming`;
-    Deno.mkdirSync(`${folder}/builds`);
-    Deno.writeTextFileSync(`${folder}/builds/v1`, "v1");
-    Deno.symlinkSync("v1", `${folder}/builds/current`);
-    Deno.symlinkSync("current", `${folder}/builds/stable`);
-    await rename("builds/", "tour");
-    await sees("The destination already exists");
-    assertNotMatch(await user.text(), /symbolic link/);
-    await press("Continue");
-    await sees("3 objects renamed");
-    assertEquals(Deno.readLinkSync(`${folder}/tour/stable`), "current");
-    assertEquals(await user.read("/renaming/tour/stable"), "v1");
-  });
-
-  await step("links that lead through each other all keep their content", async () => {
-    const folder = `${dataDir}/chained`;
-    await server.must("PUT", "/chained");
-    await server.must("PUT", "/chained/deep/a", "a");
-    Deno.writeTextFileSync(`${folder}/file`, "content");
-    // The innermost link is listed first, and there are more links than concurrent copies.
-    const links = ["l0", "l1", "l2", "l3", "l4", "l5", "l6"];
-    links.forEach((name, at) => Deno.symlinkSync(links[at - 1] ?? "file", `${folder}/${name}`));
-    await user.open("objects/chained/", "l6");
-    for (const name of ["file", ...links]) await user.select(name);
-    await press("Move", "deep/");
-    await sees("chained/deep/");
-    await press("Move");
-    await sees("points to: l6, l5, l4 and 4 more.");
-    await press("Continue");
-    await sees("8 objects moved");
-    for (const name of links) assertEquals(await user.read(`/chained/deep/${name}`), "content");
-    assertEquals(namesIn(folder), ["deep"]);
-  });
-
-  await step("a merge leads no link to another link or a folder of the destination", async () => {
-    const folder = `${dataDir}/chained`;
-    for (const key of ["x", "a/t", "b/l", "b/t/x"]) {
-      Deno.mkdirSync(`${folder}/${key}`.replace(/[^/]+$/, ""), { recursive: true });
-      Deno.writeTextFileSync(`${folder}/${key}`, key);
-    }
-    for (const [name, to] of Object.entries({ l: "../x", m: "l", n: "t" })) {
-      Deno.symlinkSync(to, `${folder}/a/${name}`);
-    }
-    await rename("a/", "b", "chained");
-    await sees("points to: a/m, a/n.");
-    await press("Continue");
-    await sees("points to: a/l.");
-    await press("Continue", "Keep both");
-    await sees("4 objects renamed");
-    const names = ["l", "l%20(2)", "m", "n", "t"];
-    const contents = await Promise.all(names.map((it) => user.read(`/chained/b/${it}`)));
-    assertEquals(contents, ["b/l", "x", "x", "a/t", "a/t"]);
-    assertEquals(namesIn(folder), ["b", "deep", "x"]);
-  });
-
-  await step("links keep their content if they lead through unselected ones", async () => {
-    const folder = `${dataDir}/detours`;
-    await server.must("PUT", "/detours");
-    await server.must("PUT", "/detours/deep/a", "a");
-    Deno.writeTextFileSync(`${folder}/file`, "content");
-    Deno.mkdirSync(`${folder}/v1`);
-    const outer = ["z1", "z2", "z3", "z4", "z5", "z6"];
-    const links = { "v1/a": "../file", current: "v1", stays: "file", b: "stays", c: "b" };
-    for (const [name, to] of Object.entries(links)) Deno.symlinkSync(to, `${folder}/${name}`);
-    for (const name of outer) Deno.symlinkSync("current/a", `${folder}/${name}`);
-    await user.open("objects/detours/", "z6");
-    for (const name of ["file", "v1/", "b", "c", ...outer]) await user.select(name);
-    await press("Move", "deep/");
-    await sees("detours/deep/");
-    await press("Move", "Continue");
-    await sees("10 objects moved");
-    for (const name of ["v1/a", "b", "c", ...outer]) {
-      assertEquals(await user.read(`/detours/deep/${name}`), "content");
-    }
-    assertEquals(namesIn(folder), ["current", "deep", "stays"]);
-  });
-
-  await step("an answer covers only the links that its question has named", async () => {
-    const folder = `${dataDir}/answers`;
-    await server.must("PUT", "/answers");
-    await server.must("PUT", "/answers/deep/a", "a");
-    Deno.mkdirSync(`${folder}/f`);
-    for (const name of ["pay", "t", "f/1"]) Deno.writeTextFileSync(`${folder}/${name}`, name);
-    const links = { l: "t", own: "pay", "f/up": "../pay" };
-    for (const [name, to] of Object.entries(links)) Deno.symlinkSync(to, `${folder}/${name}`);
-    await user.open("objects/answers/", "own");
-    for (const name of ["f/", "l", "own", "t"]) await user.select(name);
-    await press("Move", "deep/");
-    await sees("answers/deep/");
-    await press("Move");
-    await sees("points to: l, own.");
-    await press("Continue");
-    await sees("points to: f/up.");
-    await sees("A new folder for f/ gets the default mode");
-    await press("Cancel");
-    await sees("4 objects stayed in place.");
-    for (const name of ["own", "f/up", "f/1"]) {
-      assertEquals((await server.send("HEAD", `/answers/deep/${name}`)).status, 404);
-    }
-  });
-
-  await step("a merge does not lead a link to the destination's file", async () => {
-    await server.must("PUT", "/renaming/other/photo", "theirs");
-    await rename("tour/", "other");
-    await sees("points to: tour/cover.");
-    await press("Continue", "Keep both");
-    await sees("5 objects renamed");
-    assertEquals(Deno.readLinkSync(`${dataDir}/renaming/other/current`), "v1");
-    const names = ["cover", "photo", "photo%20(2)"];
-    const contents = await Promise.all(names.map((it) => user.read(`/renaming/other/${it}`)));
-    assertEquals(contents, ["ours", "theirs", "ours"]);
-  });
-
-  await step("a folder that moves file by file takes its empty subfolders along", async () => {
-    const folder = `${dataDir}/renaming`;
-    Deno.mkdirSync(`${folder}/mixed/empty`, { recursive: true });
-    Deno.writeTextFileSync(`${folder}/mixed/photo`, "a");
-    // The server refuses to rename this folder, because the link names it.
-    Deno.symlinkSync("../mixed/photo", `${folder}/mixed/cover`);
-    await rename("mixed/", "sorted");
-    await sees("A symbolic link can become a copy of the file that it points to");
-    await press("Cancel");
-    await sees("2 objects stayed in place.");
-    assertEquals(await user.read("/renaming/mixed/cover"), "a");
-    await press("Rename", "Continue");
-    await sees("2 objects renamed");
-    assertEquals(await user.read("/renaming/sorted/cover"), "a");
-    assertEquals(namesIn(folder), ["other", "sorted"]);
-    assertEquals(namesIn(`${folder}/sorted`), ["cover", "empty", "photo"]);
-  });
-
   await step("a move that fails in part says that the old name stays public", async () => {
-    for (const key of ["open/a", "stuck"]) await server.must("PUT", `/moving/${key}`, "a");
+    await server.must("PUT", "/moving");
+    for (const key of ["deep/a", "open/a", "open/stuck"]) {
+      await server.must("PUT", `/moving/${key}`, "a");
+    }
     const statements = [
       allow("s3:GetObject", "arn:aws:s3:::moving/open/*"),
-      { ...allow("s3:DeleteObject", "arn:aws:s3:::moving/stuck"), Effect: "Deny" },
+      { ...allow("s3:DeleteObject", "arn:aws:s3:::moving/open/stuck"), Effect: "Deny" },
     ].map((it) => ({ ...it, Principal: "*" }));
     await server.must("PUT", "/moving?policy", JSON.stringify(policy(...statements)));
-    await user.open("objects/moving/", "stuck");
-    for (const name of ["open/", "stuck"]) await user.select(name);
+    await user.open("objects/moving/", "open");
+    await user.select("open/");
     await press("Move", "deep/");
     await sees("moving/deep/");
     await press("Move", "Continue");
-    await sees("The old name has public statements.");
+    await sees("1 object moved, 1 failed. The old name remains public: moving/open/.");
+    await sees("open/stuck: Access Denied");
     await user.has("/moving?policy", "moving/open/*");
   });
 
@@ -514,6 +309,10 @@ export async function testSideEffects(step, user, { url, dataDir }): Promise<voi
   });
 
   await step("a member is told that only the administrator restores a link", async () => {
+    await server.must("PUT", "/answers");
+    Deno.writeTextFileSync(`${dataDir}/answers/pay`, "pay");
+    Deno.symlinkSync("pay", `${dataDir}/answers/own`);
+    await untilCopied(server, { bucket: "answers" });
     const ask = async () => {
       await user.open("objects/answers/", "own");
       await user.select("own");

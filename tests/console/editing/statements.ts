@@ -28,7 +28,6 @@ export async function testStatements(step, user): Promise<void> {
     await fill("New name", to);
     await press("Rename");
   };
-  // The browser would ask before it reloads a page with an unfinished move.
   const cancelRename = async () => {
     for (const remaining of [1, 0]) await press("Cancel").then(() => seesDialogs(remaining));
   };
@@ -86,10 +85,11 @@ export async function testStatements(step, user): Promise<void> {
   });
 
   await step("a move does not call an exception from a public folder public", async () => {
-    await putPolicy(publicRead("pub/*"), publicRead("pub/hidden/*", { Effect: "Deny" }));
+    const Condition = { StringEquals: { "aws:PrincipalType": "Anonymous" } };
+    await putPolicy(publicRead("pub/*"), publicRead("pub/hidden/*", { Effect: "Deny", Condition }));
     assertEquals(await anonymous("GET", "/told/pub/hidden/a"), 403);
     await rename("pub/", "hidden/", "shown");
-    await sees("The destination is public: told/pub/.");
+    await sees("may be able to read told/pub/shown/a.");
     assertNotMatch(await user.text(), /source is public/);
     await cancelRename();
   });
@@ -99,8 +99,8 @@ export async function testStatements(step, user): Promise<void> {
     const rights = allow(["s3:Get*", "s3:List*", "s3:PutObject*", "s3:DeleteObject*"]);
     await asUser("moe", [rights], async () => {
       await rename("", "pub/", "moved");
-      await sees("The source is public: told/pub/.");
-      assertNotMatch(await user.text(), /will be removed/);
+      await sees("The old name remains public: told/pub/.");
+      assertNotMatch(await user.text(), /access follows/);
       await cancelRename();
     });
   });
@@ -111,7 +111,7 @@ export async function testStatements(step, user): Promise<void> {
     await server.must("PUT", "/told?publicAccessBlock", block);
     assertEquals(await anonymous("GET", "/told/pub/a"), 403);
     await rename("", "pub/", "moved");
-    await sees("The public statements for pub/ will be removed from the bucket policy,");
+    await sees("Public access follows told/pub/ to told/moved/");
     assertNotMatch(await user.text(), /is public/);
     await cancelRename();
   });

@@ -1,24 +1,10 @@
-/** Tests renaming, moving and copying, and that a move never loses an object. */
+/** Tests renaming, moving and copying. */
 
-import {
-  GetBucketPolicyCommand,
-  GetObjectAclCommand,
-  GetObjectCommand,
-  PutBucketPolicyCommand,
-} from "@aws-sdk/client-s3";
+import { GetObjectAclCommand, GetObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
-import { withPublicFolder } from "../../../src/console/app/forms/public_folders.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";
 
 const Bucket = "copies";
-
-/** Answers a rename as a cluster does. */
-export async function refuseRename(request): Promise<boolean> {
-  if (request.method() !== "PUT" || !request.url().includes("?renameObject")) return false;
-  const body = "<Error><Code>NotImplemented</Code></Error>";
-  await request.respond({ status: 501, headers: { "access-control-allow-origin": "*" }, body });
-  return true;
-}
 
 export async function testCopies(files: FileVisit): Promise<void> {
   const { step, visit, page, client, confirm } = files;
@@ -136,54 +122,6 @@ export async function testCopies(files: FileVisit): Promise<void> {
     assertEquals(await files.contents("moves"), { "to/from/a": "new", "to/from/b": "b", "x": "x" });
   });
 
-  await step("a folder is copied and deleted if the server cannot rename it", async () => {
-    await using _ = await files.intercept(refuseRename);
-    await moveTo("to/", "new");
-    await files.seesRows("new/", "x");
-    assertEquals(await files.keys("moves"), ["new/to/from/a", "new/to/from/b", "x"]);
-  });
-
-  await step("the objects move one by one if the user may not rename their folder", async () => {
-    await using _ = await files.intercept(async (request) => {
-      if (request.method() !== "PUT" || !request.url().includes("/?renameObject")) return false;
-      const body = "<Error><Code>AccessDenied</Code></Error>";
-      await request.respond({ status: 403, headers: { "access-control-allow-origin": "*" }, body });
-      return true;
-    });
-    await moveTo("new/", "far");
-    await files.seesRows("far/", "x");
-    assertEquals(await files.keys("moves"), ["far/new/to/from/a", "far/new/to/from/b", "x"]);
-  });
-
-  await step("a source stays if its copy fails in the body of a 200 response", async () => {
-    await using _ = await files.intercept(async (request) => {
-      if (await refuseRename(request)) return true;
-      if (request.method() !== "PUT") return;
-      await visit.sees("0 of 1 object moved");
-      const body = "<Error><Code>InternalError</Code><Message>The disk failed.</Message></Error>";
-      await request.respond({ headers: { "access-control-allow-origin": "*" }, body });
-      return true;
-    });
-    await moveTo("x", "to");
-    await visit.sees("x: The disk failed.");
-    await dismiss();
-    assertEquals(await files.read("moves", "x"), "x");
-  });
-
-  await step("a source stays if it is overwritten after its copy", async () => {
-    await using _ = await files.intercept(async (request) => {
-      if (request.method() === "DELETE") await files.put("moves", "x", "newer");
-      return await refuseRename(request);
-    });
-    await moveTo("x", "to");
-    await visit.sees("x: The object was changed by another client");
-    await dismiss();
-    assertEquals([await files.read("moves", "x"), await files.read("moves", "to/x")], [
-      "newer",
-      "x",
-    ]);
-  });
-
   await step("a move that would overwrite one of its own sources is refused", async () => {
     const objects = { "a/a/f": "outer", "a/a/a/f": "inner" };
     await files.fill("nested", objects);
@@ -192,32 +130,6 @@ export async function testCopies(files: FileVisit): Promise<void> {
     await visit.sees("a/a/f is both a source and a destination.");
     await dismiss();
     assertEquals(await files.contents("nested"), objects);
-  });
-
-  await step("a rename asks about public names, and ends the access to the old one", async () => {
-    await files.fill("shared", { "public/a": "a" });
-    const other = withPublicFolder("", "shared", "public2/", true);
-    const Policy = ["public/", "public/below/"]
-      .reduce((policy, prefix) => withPublicFolder(policy, "shared", prefix, true), other);
-    await client.send(new PutBucketPolicyCommand({ Bucket: "shared", Policy }));
-    await files.open("objects/shared/", "shared");
-    const renames = [
-      ["public", "private", "source is public: shared/public/"],
-      ["private", "public2", "destination is public: shared/public2/"],
-    ];
-    for (const [from, to, warning] of renames) {
-      await visit.toggle(`Select ${from}/`);
-      await visit.press("Rename");
-      await visit.fill("New name", to);
-      await confirm("Rename");
-      await visit.sees(`The ${warning}.`);
-      assertEquals(await files.keys("shared"), [`${from}/a`]);
-      await confirm("Continue");
-      await files.closed();
-      await files.seesRows(`${to}/`);
-      const { Policy } = await client.send(new GetBucketPolicyCommand({ Bucket: "shared" }));
-      assertEquals(JSON.parse(Policy), JSON.parse(other));
-    }
   });
 
   await step("a rename asks if a wildcard in the policy may make the new name public", async () => {
@@ -231,7 +143,7 @@ export async function testCopies(files: FileVisit): Promise<void> {
     await visit.press("Rename");
     await visit.fill("New name", "photo.jpg");
     await confirm("Rename");
-    await visit.sees("The destination may be public");
+    await visit.sees("may be able to read patterns/photo.jpg");
     assertEquals(await files.keys("patterns"), ["photo.raw"]);
     await confirm("Continue");
     await files.closed();

@@ -6,7 +6,6 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { findTool, runTool } from "../../support/clients/tools.ts";
 import { untilFinished } from "../../support/until.ts";
-import { refuseRename } from "./copies.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";
 
 const python = findTool("python3");
@@ -98,21 +97,22 @@ async function testHugeObject(files: FileVisit, downloaded: (name: string) => Pr
     assertEquals(peakKib < 600 * 1024, true, `the server used ${peakKib} KiB`);
   });
 
-  await step("an object of more than 5 GiB is copied in parts for a rename", async () => {
-    await using _ = await files.intercept(refuseRename);
+  await step("an object of more than 5 GiB is copied", async () => {
     await visit.toggle("Select z.txt");
-    await visit.press("Rename");
-    await visit.fill("New name", "renamed.bin");
-    await files.confirm("Rename");
+    await visit.press("Copy");
+    await visit.press("New folder");
+    await visit.fill("Name of the new folder", "copy");
+    await files.confirm("Copy");
     // An idle server also writes a little, so only large steps count as progress.
     const writtenSteps = () => {
       const io = readFileSync(`/proc/${visit.program.pid}/io`, "utf8");
       return Math.floor(Number(/wchar: (\d+)/.exec(io)[1]) / 2 ** 26);
     };
-    await untilFinished(() => !existsSync(path), writtenSteps, "the removal of the old name");
-    await files.seesRows("renamed.bin", "z.txt");
+    const copy = path.replace("huge.bin", "copy/huge.bin");
+    await untilFinished(() => existsSync(copy), writtenSteps, "the copy");
+    await files.seesRows("copy/", "huge.bin", "z.txt");
     const { ContentLength } = await client.send(
-      new HeadObjectCommand({ Bucket, Key: "renamed.bin" }),
+      new HeadObjectCommand({ Bucket, Key: "copy/huge.bin" }),
     );
     assertEquals(ContentLength, HUGE_BYTES);
   });

@@ -7,7 +7,7 @@ import { AwsClient } from "aws4fetch";
 import { existsSync } from "node:fs";
 import { S3Error } from "../../../src/base/errors.ts";
 import { showStatus } from "../../../src/cli/commands/status_command.ts";
-import { pruneJobs } from "../../../src/copies/restore_job.ts";
+import { pruneJobs } from "../../../src/jobs/user_job.ts";
 import { limitWriter } from "../../../src/server/recovery/user_limits.ts";
 import { Store } from "../../../src/store/store.ts";
 import { allow, endpointOf, makeUserAs, TestUser } from "../../support/clients/actions.ts";

@@ -172,6 +172,21 @@ Deno.test("a rename and the deletion of a folder are durable", async () => {
   disk.assertDurable(folder);
 });
 
+Deno.test("the folders and links that a move makes are durable", async () => {
+  await using world = await openStore();
+  const { disk, store, folder } = world;
+  await put(store, "old/a", "text");
+  await world.settle();
+  Deno.symlinkSync("a", `${folder}/old/link`);
+  await store.index.tree.copyFolders(at("old/"), at("new/"));
+  assert(disk.hasDurableName(`${folder}/new`));
+  const links = await store.index.tree.trackLinks(BUCKET, ["old/"]);
+  await store.rename({ bucket: BUCKET, from: "old/a", to: "new/a", admit() {} });
+  await links.follow("old/a", "new/a");
+  assertEquals(Deno.readLinkSync(`${folder}/old/link`), "../new/a");
+  assert(disk.hasDurableName(`${folder}/old/link`));
+});
+
 Deno.test("the removal of a deep key is durable before its folders are pruned", async () => {
   const key = `${"d/".repeat(40)}a`;
   const wasDurable: boolean[] = [];

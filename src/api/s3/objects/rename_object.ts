@@ -13,8 +13,9 @@ import { parseCopySource } from "../../protocol/headers/copy_source.ts";
 import { encryptionHeaders } from "../../protocol/headers/encryption_headers.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { isTolerant } from "../../protocol/tolerance.ts";
+import type { AuthorizationContext } from "../access.ts";
 import { authorizeDeletion, authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
-import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
+import { causeOf, type ObjectHandler } from "../call.ts";
 import { hasProtection } from "../stray_headers.ts";
 import { findFailedCondition, findWriteCondition } from "./conditions.ts";
 
@@ -42,8 +43,8 @@ export const renameObject: ObjectHandler = async (call) => {
 };
 
 /** Requires the permissions of a copy and a deletion, so that the caller gains no access. */
-async function admitObject(
-  call: ObjectCall,
+export async function admitObject(
+  call: AuthorizationContext,
   object: ObjectInfo,
   newKey: string,
   sent: HeaderMap,
@@ -76,7 +77,10 @@ async function admitObject(
  * applies no headers such as those for encryption, so they must not satisfy a condition. Each
  * object has its own budget, because a large folder would exhaust a shared one.
  */
-function asCopyOf(request: IncomingRequest, { bucket, key, meta }: ObjectInfo): IncomingRequest {
+export function asCopyOf(
+  request: IncomingRequest,
+  { bucket, key, meta }: ObjectInfo,
+): IncomingRequest {
   // A policy sees the key's plain name, whichever form the object's writer has used.
   const encryption = meta.encryption && { ...meta.encryption, keyArn: undefined };
   const headers = new Map([

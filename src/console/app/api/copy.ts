@@ -1,4 +1,4 @@
-/** Copies and renames objects on the server. */
+/** Restores a version by copying it on the server. */
 
 import { client, pathOf, type RequestHeaders } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
@@ -20,19 +20,9 @@ import { hasCode } from "./server_error.ts";
 import { textOf } from "./xml.ts";
 
 /** A version to copy, with its properties at the time when it was opened. */
-export interface CopySource extends VersionId {
+interface CopySource extends VersionId {
   readonly bucket: string;
   readonly headers: Headers;
-}
-
-export interface CopyTarget {
-  readonly bucket: string;
-  readonly key: string;
-  /** The If-Match or If-None-Match header of the write. */
-  readonly condition?: RequestHeaders;
-  /** The headers that give the copy an ACL. Without them, it is private. */
-  readonly grants?: RequestHeaders;
-  readonly signal?: AbortSignal;
 }
 
 /** S3's limit for CopyObject. Larger objects are copied in parts. */
@@ -40,44 +30,40 @@ const WHOLE_BYTES_MAX = 5 * 2 ** 30;
 /** The part size, at which the largest object of 5 TiB needs 5,120 of the 10,000 parts. */
 const PART_BYTES = 2 ** 30;
 
-export async function openSource(bucket: string, version: VersionId): Promise<CopySource> {
+async function openSource(bucket: string, version: VersionId): Promise<CopySource> {
   return { ...version, bucket, headers: await readHeaders(bucket, version) };
 }
 
 /**
- * Copies a version with its date, metadata, tags and encryption. Resolves only when the server has
+ * Copies a version onto its key, with its date, metadata, tags and encryption. Resolves only when the server has
  * confirmed the copy. Throws ServerError, also if the source has changed since it was opened.
  */
-export async function copyObject(
+async function copyObject(
   source: CopySource,
-  { bucket, key, condition, grants, signal }: CopyTarget,
 ): Promise<void> {
+  const { bucket, key } = source;
   const path = pathOf(bucket, key);
-  const properties = {
-    ...pickHeaders(source.headers, (name) => NOT_INHERITED.includes(name)),
-    ...grants,
-  };
+  const properties = pickHeaders(source.headers, (name) => NOT_INHERITED.includes(name));
   const sizeBytes = Number(source.headers.get("content-length"));
   const seconds = dateOf(datesOf(source.headers)).getTime() / 1000;
   const time = { "x-zs3-file-time": sizeBytes <= WHOLE_BYTES_MAX ? "source" : String(seconds) };
   if (sizeBytes <= WHOLE_BYTES_MAX) {
-    const headers = { ...properties, ...sourceHeaders(source), ...condition, ...time };
+    const headers = { ...properties, ...sourceHeaders(source), ...time };
     const result = await client.read({ method: "PUT", path, headers });
     if (textOf(result, "ETag") === "") throw new Error("The server did not confirm the copy.");
     return;
   }
   const inherited = await inheritedHeaders(source);
-  const upload = await beginUpload(path, { ...inherited, ...properties }, condition);
+  const upload = await beginUpload(path, { ...inherited, ...properties });
   try {
     const etags: string[] = [];
     for (let start = 0; start < sizeBytes; start += PART_BYTES) {
-      signal?.throwIfAborted();
       const range = `bytes=${start}-${Math.min(start + PART_BYTES, sizeBytes) - 1}`;
       const query = { partNumber: etags.length + 1, uploadId: upload.uploadId };
       const headers = { ...sourceHeaders(source), "x-amz-copy-source-range": range };
       etags.push(textOf(await client.read({ method: "PUT", path, query, headers }), "ETag"));
     }
-    await completeUpload(upload, etags, { ...condition, ...time });
+    await completeUpload(upload, etags, time);
   } catch (error) {
     await abortUpload(upload).catch(() => {}); // The first error is the one to report.
     throw error;
@@ -85,42 +71,11 @@ export async function copyObject(
 }
 
 /**
- * Renames an object, or a folder if both keys end with a slash. Returns false if the server can
- * only copy and delete. Throws PreconditionFailed if an object stays because its name is taken.
- */
-export async function renameObject(
-  bucket: string,
-  from: string,
-  to: string,
-  condition: RequestHeaders = {},
-): Promise<boolean> {
-  const headers = { "x-amz-rename-source": pathOf(bucket, from), ...condition };
-  const query = { renameObject: "" };
-  // A user may be allowed to move the objects of a folder, but not the folder itself.
-  const needsCopy = (error: unknown): boolean =>
-    hasCode(error, "NotImplemented") || (from.endsWith("/") && hasCode(error, "AccessDenied"));
-  return await client.send({ method: "PUT", path: pathOf(bucket, to), query, headers })
-    .then(() => true, (error) => needsCopy(error) ? false : Promise.reject(error));
-}
-
-/**
- * Deletes a source after it was copied, and records that as a move. Throws PreconditionFailed if
- * the source has changed since.
- */
-export async function deleteSource(source: CopySource, { bucket, key }: CopyTarget): Promise<void> {
-  const headers = {
-    "if-match": source.headers.get("etag") ?? "",
-    "x-zs3-moved-to": pathOf(bucket, key),
-  };
-  await client.send({ method: "DELETE", path: pathOf(source.bucket, source.key), headers });
-}
-
-/**
  * Restores a noncurrent version by copying it to a new current version. The copy is private, so
  * that a restore does not bring back a grant that has since been revoked.
  */
 export async function restoreVersion(bucket: string, version: VersionId): Promise<void> {
-  await copyObject(await openSource(bucket, version), { bucket, key: version.key });
+  await copyObject(await openSource(bucket, version));
 }
 
 /**

@@ -35,28 +35,6 @@ export function isForAnyone({ outcome, needsCredentials, name }: PublicGrant): b
 }
 
 /**
- * Returns a function that looks a key up in a report's grants. Its result has the `pattern` of the
- * folder that lets anyone read the key, unless a narrower grant or exception may apply.
- */
-export function interpretReads(grants: readonly PublicGrant[]) {
-  const reads = grants.filter(({ action }) => action === "read").map((grant) => {
-    const [start = ""] = grant.pattern.split(/(?<!\$\{)[*?]|\$\{(?![*?$]\})/);
-    const prefix = start.replace(/\$\{([*?$])\}/g, "$1");
-    return { ...grant, prefix, isFolder: grant.pattern === `${start}*` };
-  });
-  return (key: string): { pattern: string | undefined; mayBePublic: boolean } => {
-    const covering = reads.filter(({ prefix }) => key.startsWith(prefix));
-    // The widest grant comes first, and a folder's grant overrides those around it.
-    const deciding = covering.slice(Math.max(0, covering.findLastIndex((it) => it.isFolder)));
-    const isPublic = deciding[0]?.isFolder && deciding.every(isForAnyone);
-    return {
-      pattern: isPublic ? deciding[0]?.pattern : undefined,
-      mayBePublic: deciding.some(isInForce),
-    };
-  };
-}
-
-/**
  * Returns a warning if writing or deleting these keys or folders destroys noncurrent versions.
  * Returns undefined if no write in the bucket can do that.
  */

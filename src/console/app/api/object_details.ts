@@ -30,7 +30,7 @@ const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
 const LOCK_MODE = "x-amz-object-lock-mode";
 const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
 
-export const LINK_READERS = "Anyone who may read the copy's name can then read that content.";
+const LINK_READERS = "Anyone who may read the copy's name can then read that content.";
 
 /** The properties that a copy never inherits from its source, so the request must repeat them. */
 export const NOT_INHERITED = [

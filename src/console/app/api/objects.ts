@@ -142,13 +142,8 @@ export function folderOf(key: string): string {
   return key.slice(0, key.lastIndexOf("/") + 1);
 }
 
-/** Returns the `linkChain` of an entry's present object. */
-export function linkChainOf(entry: Entry): readonly string[] {
-  return (entry.present ?? entry).linkChain ?? [];
-}
-
 export function isLink(entry: Entry): boolean {
-  return linkChainOf(entry).length > 0;
+  return ((entry.present ?? entry).linkChain ?? []).length > 0;
 }
 
 /** Returns the date by which an entry is shown and sorted. */

@@ -2,7 +2,7 @@
 
 import type { TargetReport } from "../../../copies/replication/sync/target_report.ts";
 import type { RestoreEvent } from "../../../copies/restore/plan/restore_contract.ts";
-import { client } from "./client.ts";
+import { readEventLines } from "./event_lines.ts";
 import { listTargets } from "./replication.ts";
 import { hasCode } from "./server_error.ts";
 
@@ -23,20 +23,8 @@ export async function* readEvents(
   request: object,
   signal?: AbortSignal,
 ): AsyncGenerator<readonly RestoreEvent[]> {
-  const response = await client.command(name, request, { signal });
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  try {
-    for (let rest = "";;) {
-      const piece = (await reader?.read())?.value;
-      if (piece === undefined) throw new Error("The server stopped. Try again.");
-      const lines = (rest + piece).split("\n");
-      rest = lines.pop() ?? "";
-      const events = lines.filter(Boolean).map((line): RestoreEvent => JSON.parse(line));
-      for (const event of events) if (event.kind === "error") throw new Error(event.message);
-      yield events;
-      if (events.some(({ kind }) => kind === "done" || kind === "listed")) return;
-    }
-  } finally {
-    reader?.cancel().catch(() => {});
+  for await (const events of readEventLines<RestoreEvent>(name, request, signal)) {
+    yield events;
+    if (events.some(({ kind }) => kind === "done" || kind === "listed")) return;
   }
 }

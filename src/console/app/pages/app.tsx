@@ -19,7 +19,7 @@ import { ConflictDialog } from "../uploads/conflict_dialog.tsx";
 import { UploadPanel } from "../uploads/upload_panel.tsx";
 import { BucketsPage } from "./buckets_page.tsx";
 import { ObjectsPage } from "./objects/objects_page.tsx";
-import { RestoreBanners } from "./restore_banners.tsx";
+import { JobBanners } from "./job_banners.tsx";
 import { SignIn, type SignInProps } from "./sign_in.tsx";
 import { StatusBanner } from "./status_banner.tsx";
 
@@ -126,7 +126,7 @@ function Frame({ onSignIn }: SignInProps) {
       <main>
         {/* The status screen lists all problems itself. */}
         {may.reports && route.page !== "status" && <StatusBanner />}
-        <RestoreBanners />
+        <JobBanners />
         <Page route={route} />
       </main>
       <UploadPanel />

@@ -51,7 +51,7 @@ export function useFolderPermissions(bucket: string, prefix: string): FolderPerm
   const { value, error } = useLoad(
     async (signal) => {
       const answer = await readFolderPermissions(bucket, prefix, signal);
-      if (isAdmin) adminAnswers.set(bucket, answer);
+      if (isAdmin) adminAnswers.set(bucket, { ...answer, publicReads: undefined });
       return answer;
     },
     [bucket, prefix],

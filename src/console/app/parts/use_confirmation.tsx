@@ -57,14 +57,3 @@ export function useVersionGuard(bucket: string) {
     ask(async () => await findVersionLoss(bucket, keys) ?? []);
   return [question, guard] as const;
 }
-
-/** Returns a function for concurrent tasks that shows each warning once, and one at a time. */
-export function askingOnce(confirm: (warnings: readonly string[]) => Promise<boolean>) {
-  const answers = new Map<string, Promise<boolean>>();
-  return (warning: string): Promise<boolean> => {
-    const answer = answers.get(warning) ??
-      Promise.all(answers.values()).then(() => confirm([warning]));
-    answers.set(warning, answer);
-    return answer;
-  };
-}

@@ -1,4 +1,4 @@
-/** Asks whether an upload or a copy replaces an existing object. */
+/** Asks whether an upload replaces an existing object. */
 
 import { useState } from "preact/hooks";
 import { dateOf } from "../api/objects.ts";
@@ -40,16 +40,18 @@ function Question({ conflict }: { readonly conflict: Conflict }) {
         </p>
       )}
       <Warnings texts={losses} />
-      <p class="hint">
-        {isVersioned === undefined
-          ? "This bucket's versioning setting cannot be read. Replacing may be permanent."
-          : isVersioned
-          ? "Versioning is enabled in this bucket, so a replaced object can be restored."
-          : "Versioning is not enabled in this bucket, or excludes some files, so replacing can be permanent."}
-      </p>
+      <p class="hint">{describeReplacing(isVersioned)}</p>
       {batch.hasSeveral && (
         <Switch label="Do the same for all other conflicts" isOn={isForAll} onChange={setForAll} />
       )}
     </Dialog>
   );
+}
+
+export function describeReplacing(isVersioned: boolean | undefined): string {
+  return isVersioned === undefined
+    ? "This bucket's versioning setting cannot be read. Replacing may be permanent."
+    : isVersioned
+    ? "Versioning is enabled in this bucket, so a replaced object can be restored."
+    : "Versioning is not enabled in this bucket, or excludes some files, so replacing can be permanent.";
 }

@@ -1,5 +1,5 @@
 /**
- * Protects existing objects from uploads and copies. Every write is conditional, and the user
+ * Protects existing objects from uploads. Every write is conditional, and the user
  * decides what happens when its key is taken.
  */
 

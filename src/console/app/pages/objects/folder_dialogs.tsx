@@ -5,22 +5,34 @@ import { Button } from "../../parts/button.tsx";
 import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { counted, formatBytes } from "../../parts/format.ts";
+import { readFolderPermissions } from "../../parts/permissions.ts";
 import { goTo } from "../../parts/route.ts";
 import { Fault } from "../../parts/states.tsx";
+import { useConfirmation } from "../../parts/use_confirmation.tsx";
+import { describePublicity } from "./public_hint.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 import { useTotal } from "./use_total.ts";
 
 export function NewFolderDialog({ selection: { bucket, prefix } }: SelectionDialogProps) {
   const [name, nameField] = useField();
+  const [question, confirm] = useConfirmation("Create a public folder?", "Create");
   const submit = async () => {
     const path = `${prefix}${name.replace(/^\/+|\/+$/g, "")}/`;
     if (name.trim() === "") throw new Error("A folder needs a name.");
+    const [may, parent] = await Promise.all(
+      [path, prefix].map((it) => readFolderPermissions(bucket, it).catch(() => undefined)),
+    );
+    // The screen already says so if the parent is as public.
+    const isNews = may !== undefined && may.publicReads !== parent?.publicReads;
+    const warning = isNews && describePublicity(`The folder ${path}`, may);
+    if (warning && !await confirm([warning])) throw new Error("No folder was created.");
     await createFolder(bucket, path);
     goTo({ page: "objects", bucket, prefix: path });
   };
   return (
     <Dialog title="New folder" action="Create" onSubmit={submit}>
       <Field label="Name" {...nameField} />
+      {question}
     </Dialog>
   );
 }

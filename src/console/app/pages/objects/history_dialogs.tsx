@@ -12,7 +12,7 @@ import { notify } from "../../parts/notices.tsx";
 import { Lines, PreviewStatus } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { CHANGED } from "../../parts/use_shown.ts";
-import { handedOver } from "../restore_banners.tsx";
+import { handedOver } from "../job_banners.tsx";
 import { localize } from "../status/shown_problems.ts";
 import { LINES_MAX, type Outcome, placeOf, restoreSelection } from "./restore_selection.ts";
 import type { SelectionDialogProps } from "./selection.ts";

@@ -4,6 +4,7 @@
  */
 
 import { type History, historyPages, type HistoryQuery } from "../../api/history.ts";
+import type { MoveOrder } from "../../api/move.ts";
 import { folderOf } from "../../api/objects.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted } from "../../parts/format.ts";
@@ -12,8 +13,13 @@ import type { Selection } from "./selection.ts";
 /** Returns a warning, unless the old names are verified to have no readable content left. */
 export async function findLeftBehind(
   { bucket, entries }: Selection,
+  { action, from, toBucket, to }: MoveOrder,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  // A search result can be in a subfolder of `from`.
+  const leavesFolder = toBucket !== bucket ||
+    entries.some(({ key }) => !(to + key.slice(from.length)).startsWith(folderOf(key)));
+  if (action === "copy" || !leavesFolder) return undefined;
   const files = new Set(entries.flatMap(({ key, isFolder }) => isFolder ? [] : key));
   const queries: Pick<HistoryQuery, "path" | "depth">[] = [
     ...entries.flatMap(({ key, isFolder }) => isFolder ? { path: key, depth: "all" as const } : []),

@@ -25,6 +25,7 @@ import { FolderActions, SelectionActions, UploadButtons } from "./object_actions
 import { ObjectGrid } from "./object_grid.tsx";
 import { ObjectList } from "./object_list.tsx";
 import { ObjectPanel } from "./object_panel.tsx";
+import { describePublicity } from "./public_hint.ts";
 import { ListStatus, SearchField } from "./search_bar.tsx";
 import type { Folder } from "./selection.ts";
 import { SortMenu } from "./sort_menu.tsx";
@@ -127,6 +128,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           </p>
         )}
         {may.isReadOnly && <p class="hint reach">This folder is served read-only.</p>}
+        {!at && may.publicReads && <p class="earlier">{describePublicity("This folder", may)}</p>}
         {list.problem && (
           <p class="earlier" role="alert">This list may be inaccurate: {list.problem}</p>
         )}

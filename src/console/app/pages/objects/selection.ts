@@ -1,10 +1,9 @@
-/** Lists the objects that a selection contains, and runs an operation on each of them. */
+/** Lists the objects that a selection contains. */
 
 import { objectPagesAt } from "../../api/history.ts";
 import { SERVER } from "../../api/server.ts";
 import { type Entry, entryPages, type VersionId } from "../../api/objects.ts";
-import { messageOf } from "../../api/server_error.ts";
-import { counted, formatCount } from "../../parts/format.ts";
+import { counted } from "../../parts/format.ts";
 import type { FolderPermissions } from "../../parts/permissions.ts";
 import type { Task } from "../../parts/progress.tsx";
 
@@ -43,14 +42,6 @@ export interface VersionProps extends ObjectProps {
   readonly version: VersionId;
 }
 
-/** Browsers allow six connections per server. */
-const CONCURRENT_OBJECTS = 5;
-
-/** Returns the keys of the selected folders. */
-export function foldersOf({ entries }: Selection): readonly string[] {
-  return entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
-}
-
 /** Yields the objects in a folder and its subfolders, one list page at a time. */
 export async function* objectPages({ bucket, prefix, at }: Folder, needsFileDates = false) {
   if (at !== undefined) return yield* objectPagesAt({ bucket, path: prefix, depth: "all" }, at);
@@ -82,40 +73,4 @@ export async function listSelection(
 
 export function tooMany(countMax: number): Error {
   return new Error(`The limit is ${counted(countMax, "object")} at a time. Select fewer objects.`);
-}
-
-/**
- * Runs `work` on each object, and reports the progress with the past participle `verb`. A failure
- * does not stop the other objects, and is thrown at the end. After an abort, the objects in
- * progress are finished.
- */
-export async function forEachObject<Item extends { readonly key: string }>(
-  objects: readonly Item[],
-  verb: string,
-  { signal, report }: Task,
-  work: (object: Item) => Promise<void>,
-): Promise<void> {
-  const queue = objects.values();
-  const failures: string[] = [];
-  let done = 0;
-  const show = () => {
-    const text = `${formatCount(done)} of ${counted(objects.length, "object")} ${verb}`;
-    report({ text, share: done / (objects.length || 1) });
-  };
-  const runQueue = async () => {
-    for (const object of queue) {
-      if (signal.aborted) return;
-      await work(object).then(() => done++, (error) => {
-        failures.push(`${object.key}: ${messageOf(error)}`);
-      });
-      show();
-    }
-  };
-  show();
-  await Promise.all(Array.from({ length: CONCURRENT_OBJECTS }, runQueue));
-  if (signal.aborted) {
-    throw new Error(`Stopped after ${formatCount(done)} of ${counted(objects.length, "object")}.`);
-  }
-  if (failures.length === 0) return;
-  throw new Error(`${counted(failures.length, "object")} could not be ${verb}.\n${failures[0]}`);
 }

@@ -11,7 +11,7 @@ import { messageOf } from "../../api/server_error.ts";
 import { counted, formatCount } from "../../parts/format.ts";
 import { notify, notifyDuring, notifyWithUndo, warn, withdrawUndo } from "../../parts/notices.tsx";
 import { arrivals } from "../../uploads/uploads.ts";
-import { handedOver } from "../restore_banners.tsx";
+import { handedOver } from "../job_banners.tsx";
 import { placeOf } from "./restore_selection.ts";
 import type { Selection } from "./selection.ts";
 
