@@ -55,8 +55,9 @@ export function errorOf(text: string, status: number): ServerError {
   try {
     if (!text.startsWith("<")) {
       const { code = String(status), error = "" } = JSON.parse(text);
-      // NoSuchKey also stands for an unknown endpoint, which the advice would misdescribe.
-      const message = code === "NoSuchKey" ? error : advise(code, error);
+      // NoSuchKey also stands for an unknown endpoint, which the advice would misdescribe. An
+      // endpoint's message about a bucket names the obstacle, which the advice would hide.
+      const message = /^(?:NoSuchKey$|Bucket)/.test(code) ? error : advise(code, error);
       return new ServerError(code, message || fallback, String(status));
     }
     const document = parseXml(text);
