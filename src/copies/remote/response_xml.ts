@@ -19,7 +19,9 @@ export function childrenOf(parent: XmlElement | undefined, ...names: string[]): 
 }
 
 export function textOf(parent: XmlElement | undefined, name: string): string | undefined {
-  return childrenOf(parent, name)[0]?.text;
+  const isNamed = (child: unknown): child is XmlElement =>
+    child instanceof XmlElement && child.name === name;
+  return parent?.children.find(isNamed)?.text;
 }
 
 /** Returns a key of a listing that was requested with `encoding-type=url`. */

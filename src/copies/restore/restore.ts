@@ -41,16 +41,20 @@ export interface RestoreOptions {
   readonly stopsOnError?: boolean;
   /** Whether the source is a running cluster, whose clients may delete objects. */
   readonly isBackup?: boolean | undefined;
+  /** Whether the nearest source is on another server, so that each key costs a round trip. */
+  readonly isRemote?: boolean | undefined;
 }
 
 const FLATTENED = "it was a symbolic link that the copy has not recorded, and becomes a plain file";
 const PROGRESS_BYTES = 4 * MiB;
 const PROGRESS_MS = 250;
 /**
- * The keys in progress. Only IMPORT_CONCURRENCY of them read from the source, and the others are
+ * The keys in progress. Only some of them read from the source, and the others are
  * small objects that wait for a commit, which they share.
  */
 const COMMITTING_MAX = 128;
+/** The keys that read from another server. At most IMPORT_CONCURRENCY of them are large. */
+const REMOTE_READS_MAX = 64;
 
 export class Restore {
   readonly account: Account;
@@ -74,6 +78,7 @@ export class Restore {
   /** Whether the copy lacks a file's last change, or files that were never objects. */
   lacksContent = false;
   readonly #options: RestoreOptions;
+  readonly #largeReads = new Semaphore(IMPORT_CONCURRENCY);
   #transferredBytes = 0;
   #unchangedBytes = 0;
   #reportedBytes = 0;
@@ -91,13 +96,14 @@ export class Restore {
     items: AsyncIterable<Item> | Iterable<Item>,
     tasksOf: (item: Item) => Promise<readonly Task[]> | readonly Task[],
   ): Promise<void> {
-    return visitKeys(items, async (item, slot) => {
+    const visit = async (item: Item, slot: Disposable): Promise<void> => {
       const tasks = await tasksOf(item);
       const isShared = tasks.length === 1;
       for (const task of tasks) await this.runTask(writer, task, isShared ? slot : undefined);
       this.#visitedKeys++;
       if (performance.now() - this.#reportedMs >= PROGRESS_MS) await this.#reportProgress();
-    });
+    };
+    return visitKeys(items, visit, this.#options.isRemote ? REMOTE_READS_MAX : IMPORT_CONCURRENCY);
   }
 
   /** Creates folders or links, and enters what the copy lacks or the destination cannot have. */
@@ -159,6 +165,9 @@ export class Restore {
       };
       try {
         if (offer.kind !== "object") return await this.#settle(writer, task, subject, offer);
+        using _large = this.#options.isRemote && offer.info.size > INLINE_BODY_BYTES_MAX
+          ? await this.#largeReads.acquire(1)
+          : undefined;
         using object = await asProblem(offer.open()).catch(noteUnreadable);
         const wanted = { ...offer, ...object, file: chooseAttributes(offer.file, object) };
         const check = new ContentCheck(object);
@@ -290,8 +299,9 @@ export class Restore {
 export async function visitKeys<Item>(
   items: AsyncIterable<Item> | Iterable<Item>,
   visit: (item: Item, slot: Disposable) => Promise<void>,
+  readsMax: number = IMPORT_CONCURRENCY,
 ): Promise<void> {
-  const slots = new Semaphore(IMPORT_CONCURRENCY);
+  const slots = new Semaphore(readsMax);
   let hasFailed = false;
   const shared = (async function* () {
     yield* items;

@@ -157,8 +157,8 @@ async function restoreOne(
   const isDryRun = destination === undefined;
   const emit = showProgress(name, run, totals);
   const options = { bucket: name, account, emit, isDryRun, selectedBytes, stopsOnError: true };
-  const restore = new Restore(options);
   await using sources = new Sources([copy], { bucket: name, path: "", atMs });
+  const restore = new Restore({ ...options, isRemote: sources.isRemote });
   const planner = new VersionTasks({ ...request, ...opened, sources, bucket: info, wasServed });
   await writeContent({ ...opened, name, request, run, sources, restore, planner });
   await destination?.files?.closeFolders(name);

@@ -71,9 +71,9 @@ export async function restorePath(options: PathRestore, begun?: Restore): Promis
 }
 
 function planRun(options: PathRestore, begun: Restore | undefined): Run {
-  const { request, emit, selectedBytes } = options;
+  const { request, emit, selectedBytes, sources: { isRemote } } = options;
   const { bucket, path, atMs = Infinity, isDryRun, isDownload, removes = false } = request;
-  const restore = begun ?? new Restore({ bucket, isDryRun, emit, selectedBytes });
+  const restore = begun ?? new Restore({ bucket, isDryRun, emit, selectedBytes, isRemote });
   const existing = request.undeletes ? "untouched" : atMs === Infinity ? "keep" : "replace";
   const policy: Policy = isDownload ? PLAIN_FILES : { existing, atMs, removes };
   // A whole bucket in another directory replaces a disk, so it gets the tree as it last was.

@@ -53,6 +53,8 @@ export class SealedNames {
   readonly #cipherKey: Buffer;
   readonly #sealedFolders = new LRUCache<string, string>({ max: FOLDERS_CACHED_MAX });
   readonly #openedFolders = new LRUCache<string, Buffer>({ max: FOLDERS_CACHED_MAX });
+  /** The stored and the plain name of the last folder of keys that `open` has met. */
+  #lastKeyed: { readonly parent: string; readonly name: string } | undefined;
 
   constructor(recoveryKey: string) {
     this.#macKey = prepareHmacKey(deriveKey(recoveryKey, "name mac"));
@@ -82,6 +84,10 @@ export class SealedNames {
 
   /** Reverses `seal`. A name that zs3 did not make keeps its folder, and is no valid name there. */
   open(stored: string): string {
+    // The names in a listing of keys share their folders, which are therefore opened only once.
+    const last = this.#lastKeyed;
+    const known = last && stored.startsWith(last.parent) ? this.#openKeyed(stored) : undefined;
+    if (last && known !== undefined) return last.name + known;
     let name = "";
     let parent = "";
     for (const component of stored.split(/(?<=\/)/)) {
@@ -90,7 +96,10 @@ export class SealedNames {
         ? this.#openKeyed(stored)
         : this.#openComponent(parent, component)?.toString();
       if (opened === undefined) return name + FOREIGN + stored.slice(parent.length);
-      if (isKeyed) return name + opened;
+      if (isKeyed) {
+        this.#lastKeyed = { parent, name };
+        return name + opened;
+      }
       name += opened;
       parent += component;
     }
@@ -128,8 +137,11 @@ export class SealedNames {
 
   /** Returns the stored name of a subfolder. */
   #cached(parent: string, folder: string, sealFolder: () => string): string {
-    const stored = this.#sealedFolders.get(`${parent} ${folder}`) ?? parent + sealFolder();
-    this.#sealedFolders.set(`${parent} ${folder}`, stored);
+    const id = `${parent} ${folder}`;
+    const cached = this.#sealedFolders.get(id);
+    if (cached !== undefined) return cached;
+    const stored = parent + sealFolder();
+    this.#sealedFolders.set(id, stored);
     return stored;
   }
 

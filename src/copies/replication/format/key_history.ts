@@ -77,11 +77,16 @@ export function historyNameOf(key: string): string {
   return HISTORIES + hash("sha256", key).slice(0, 32);
 }
 
+/** The results of `recordedIdOf`, which one update of a history needs about ten times. */
+const recordedIds = new WeakMap<object, string>();
+
 /** Identifies a version and its stored bytes. */
 export function recordedIdOf({ kind, info }: RecordedVersion): string {
-  const content = kind === "object" ? storedBytesOf(info).etag : kind;
-  const fields = [info.key, versionIdOf(info), info.modifiedMs, content];
-  return hash("sha256", JSON.stringify(fields)).slice(0, 32);
+  return recordedIds.getOrInsertComputed(info, () => {
+    const content = kind === "object" ? storedBytesOf(info).etag : kind;
+    const fields = [info.key, versionIdOf(info), info.modifiedMs, content];
+    return hash("sha256", JSON.stringify(fields)).slice(0, 32);
+  });
 }
 
 export function identityOf(copy: RemoteObject): string {

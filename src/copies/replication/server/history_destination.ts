@@ -90,8 +90,8 @@ export class HistoryDestination implements ServerCopy<Listing> {
   readonly #ordinary: BucketDestination;
   /** The bucket as it was last found. An outdated one only prevents the sharing of lookups. */
   #lastBucket: BucketInfo | undefined;
-  /** The content types that the target has returned unchanged. */
-  readonly #exactTypes = new Set<string | undefined>();
+  /** Whether the target has returned each content type unchanged. Concurrent copies share this. */
+  readonly #exactTypes = new Map<string | undefined, Promise<boolean>>();
 
   /** Takes ownership of `ordinary` and `root`. */
   constructor(options: HistoryDestinationOptions) {
@@ -244,10 +244,13 @@ export class HistoryDestination implements ServerCopy<Listing> {
     if (version?.kind !== "object" || !isPlain(versions)) return false;
     if ((await remote.features()).origin !== undefined) return true;
     const { key, meta: { user, headers: { "content-type": type, ...others } } } = version.info;
-    if (Object.keys({ ...user, ...others }).length === 0 && this.#exactTypes.has(type)) return true;
-    if ((await findCopy(remote, key))?.hasChangedMetadata) return false;
-    if (this.#exactTypes.size < TYPES_MAX) this.#exactTypes.add(type);
-    return true;
+    const earlier = Object.keys({ ...user, ...others }).length === 0 && this.#exactTypes.get(type);
+    if (earlier && await earlier) return true;
+    const isExact = findCopy(remote, key).then((copy) => !copy?.hasChangedMetadata);
+    if (this.#exactTypes.has(type) || this.#exactTypes.size < TYPES_MAX) {
+      this.#exactTypes.set(type, isExact.catch(() => false));
+    }
+    return await isExact;
   }
 
   /** Reads all versions of a key as a restore does, and discards their bytes. */

@@ -107,7 +107,7 @@ export class SealedDestination implements ServerCopy<Listing> {
     using held = new DisposableStack();
     for (const key of keys) {
       // In a cluster, no listing proves an absence, because another node may have written since.
-      const folders = store.index.moves === undefined ? [] : foldersOf(key);
+      const folders = store.index.moves === undefined ? [] : this.#prefixesOf(key);
       held.use(root.hold(path + pastNameOf(key), folders.map((it) => path + pastPrefixOf(it))));
       held.use(root.hold(path + sealedNameOf(key), folders.map((it) => path + sealedPrefixOf(it))));
     }
@@ -168,6 +168,7 @@ export class SealedDestination implements ServerCopy<Listing> {
       await eachLimited(keys, INSPECT_CONCURRENCY, sync);
     }
     await (await this.#openPast()).folder.markComplete();
+    this.#listing = undefined;
   }
 
   async deleteAbandoned(
@@ -212,6 +213,11 @@ export class SealedDestination implements ServerCopy<Listing> {
     });
     await writer.finish();
     return { outcome: writer.hasSaved ? "copied" : "unchanged", bytes: writer.sentBytes };
+  }
+
+  /** Starts with the whole bucket while an empty copy is filled, so one listing serves all keys. */
+  #prefixesOf(key: string): string[] {
+    return [...new Set([...this.#listing?.size === 0 ? [""] : [], ...foldersOf(key)])];
   }
 
   async #findBucket(): Promise<BucketInfo> {

@@ -17,7 +17,7 @@ import {
 import { advance, countObjects } from "./first_copy.ts";
 import { readQueue } from "./lost_copies.ts";
 import { closeGap } from "./queue_gaps.ts";
-import { mergeEntries, noteSynced } from "./queue_drain.ts";
+import { mergeEntries, noteSynced, REPLICATION_SMALL_PER_SLOT } from "./queue_drain.ts";
 import { countFailures, type Progress } from "../targets/progress.ts";
 import type { Comparison, ComparisonRecord, FirstCopy } from "../targets/progress_records.ts";
 import { type DirtyKey, resetUnlisted } from "../targets/failures.ts";
@@ -26,6 +26,8 @@ import { walk } from "./walk.ts";
 import { findRemote } from "../targets/destination.ts";
 import { type LocalKey, sizeOf } from "../format/local_keys.ts";
 import { REMOTE_PART_BYTES } from "../../remote/source_bytes.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
+import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../../remote/copy_object.ts";
 
 const COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
@@ -153,7 +155,7 @@ export class CatchUp {
     for await (const batch of walk(this.#options, "record", comparison.after)) {
       const outdated = batch.filter(({ kind }) => kind !== "verified").map(({ key }) => key);
       const work = new Map((await this.#addTimes(outdated)).map((dirty) => [dirty.key, dirty]));
-      await eachLimited(withLargestFirst(batch), REPLICATION_CONCURRENCY, async (local) => {
+      await this.#eachKey(withLargestFirst(batch), async (local) => {
         const dirty = work.get(local.key);
         if (dirty !== undefined) await sync(dirty);
         if (start === undefined || signal.aborted) return;
@@ -165,6 +167,16 @@ export class CatchUp {
       comparison.error = undefined;
       this.#firstCopy = comparison.firstCopy;
     }
+  }
+
+  /** Visits more small keys at a time on another server, where each waits for a round trip. */
+  #eachKey(keys: readonly LocalKey[], visit: (local: LocalKey) => Promise<void>): Promise<void> {
+    const weight = this.#options.destination.kind === "mirror" ? 1 : REPLICATION_SMALL_PER_SLOT;
+    const slots = new Semaphore(REPLICATION_CONCURRENCY * weight);
+    return eachLimited(keys, slots.total, async (local) => {
+      using _slots = await slots.acquire(sizeOf(local) > REMOTE_OPTIMISTIC_BYTES_MAX ? weight : 1);
+      await visit(local);
+    });
   }
 
   /** Adds the times that the past needs, because a comparison can overtake the queue. */

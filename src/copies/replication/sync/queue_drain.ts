@@ -32,7 +32,7 @@ const REPLICATION_SWEEP_MS_MIN = 100;
 export const REPLICATION_BATCH_MAX = 500; // entries read from a queue per batch
 // The number of small objects that count as one for the concurrency. Each copy waits for a
 // commit on the target, so 32 at a time cannot keep up with a high write rate.
-const REPLICATION_SMALL_PER_SLOT = 4;
+export const REPLICATION_SMALL_PER_SLOT = 4;
 /** Large objects that may wait for their turn without delaying small ones. They use no memory. */
 const REPLICATION_LARGE_WAITING_MAX = 256;
 export const REPLICATION_LARGE_BYTES_MIN = 1 * MiB;

@@ -62,6 +62,11 @@ export class Sources implements AsyncDisposable {
     this.#versions = versions;
   }
 
+  /** Whether the nearest copy is on another server. */
+  get isRemote(): boolean {
+    return /^https?:/.test(this.all[0]?.url ?? "");
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#changed?.[Symbol.dispose]();
     for (const source of this.all) await source[Symbol.asyncDispose]();
