@@ -152,6 +152,16 @@ Deno.test("a history of release 0.4.0 must agree with the manifest", async () =>
   assertMatch(output, /^docs\/gone .* is missing from the copy/m);
 });
 
+/** Omits the date of the overwritten key, whose earlier state `--at` returns as a new write. */
+function withoutDateOfB(answers: object) {
+  return Object.entries(answers).map(([path, { status, headers, body }]) => ({
+    path,
+    status,
+    headers: path.startsWith("/photos/2023/b") ? { ...headers, "last-modified": "" } : headers,
+    body: body.replace(/(<Key>2023(?:\/|%2F)b<\/Key>.*?<LastModified>)[^<]*/, "$1"),
+  }));
+}
+
 for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
   const start = findTarget(name);
   const title = `a restore reads what ${name} retains under Object Lock, with --keep=${keep}`;
@@ -179,7 +189,8 @@ for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
     const before = `--at=${new Date(beforeMs).toISOString()}`;
     assertMatch((await world.restore("then", before, "--detached")).output, COMPLETE);
     const restored = await world.start("then");
-    assertEquals(await readAnswers(restored.url, ADMIN), expected);
+    const answers = await readAnswers(restored.url, ADMIN);
+    assertEquals(withoutDateOfB(answers), withoutDateOfB(expected));
     // The default retention belongs to the target.
     const { headers } = await restored.must("HEAD", "/photos/2023/c");
     assertEquals(headers.get("x-amz-object-lock-mode"), null);
