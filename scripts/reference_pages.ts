@@ -68,6 +68,7 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Keys and signatures of one ZIP download", size(LIMITS.zipManifestBytesMax)],
     ["Size of a ZIP download", "None"],
     ["Objects per move, rename or copy", count(LIMITS.consoleObjectsMax)],
+    ["Selected names of one move or copy", size(LIMITS.moveOrderBytesMax)],
     ["Versions checked for public ACLs", count(LIMITS.objectAclsCheckedMax)],
   ],
 };
