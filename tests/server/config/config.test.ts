@@ -804,7 +804,6 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "take-over",
     "encrypt",
     "detached",
-    "before",
     "at",
     "list",
     "cancel",

@@ -254,7 +254,7 @@ export class Source implements AsyncDisposable {
   }
 
   /** Returns the losses of records that concern this time, or the reason why there may be some. */
-  async #checkRecords(atMs: number): Promise<AccountItem[]> {
+  async checkRecords(atMs: number): Promise<AccountItem[]> {
     const { reader, url } = this;
     const { bucket, path } = this.#selection;
     if (!reader?.record?.keepMs) return [];
@@ -329,7 +329,7 @@ export class Source implements AsyncDisposable {
 
   async #findLostRecords(): Promise<void> {
     const { bucket, atMs } = this.#selection;
-    for (const item of atMs === undefined ? [] : await this.#checkRecords(atMs)) {
+    for (const item of atMs === undefined ? [] : await this.checkRecords(atMs)) {
       this.#mayLackRecords ||= item.subject === bucket || item.subject.endsWith("/");
       this.gaps.getOrInsert(item.subject, []).push(item);
     }
