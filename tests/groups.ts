@@ -21,7 +21,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ],
   packaging: ["e2e/packaging/"],
   clusters: ["e2e/cluster/", "network/"],
-  files: ["e2e/accidents/", "e2e/files/", "e2e/monitoring/"],
+  files: ["e2e/installation/accidents/", "e2e/files/", "e2e/monitoring/"],
   browsers: [
     "console/",
     "e2e/console/",

@@ -1,6 +1,6 @@
 // Tags: slow
 
-/** Tests whom a backup refuses after a folder has lost its marker. e2e/accidents has the rest. */
+/** Tests whom a backup refuses after a folder has lost its marker. e2e/installation/accidents has the rest. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { readdirSync } from "node:fs";

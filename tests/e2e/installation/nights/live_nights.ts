@@ -4,23 +4,25 @@
  * costs no start-up. The script is also copied into earlier releases, so it imports little.
  */
 
-import { AwsClient } from "aws4fetch";
-import { globSync, readdirSync, readFileSync } from "node:fs";
-import { backup } from "../../../src/cli/commands/backup_command.ts";
-import { runReplicationCommand } from "../../../src/cli/commands/replication_command.ts";
-import { printOut } from "../../../src/cli/print.ts";
-import { Drills } from "../../../src/copies/replication/verify/drills.ts";
-import { parseConfig } from "../../../src/server/config/config.ts";
-import { lineLog } from "../../../src/server/log/log.ts";
-import { createServerLog } from "../../../src/server/log/server_log.ts";
-import { startServer } from "../../../src/server/start_server.ts";
-import { simulateClock } from "../../support/simulated_clock.ts";
-import { until } from "../../support/until.ts";
+import { globSync, readFileSync } from "node:fs";
+import { backup } from "../../../../src/cli/commands/backup_command.ts";
+import { runReplicationCommand } from "../../../../src/cli/commands/replication_command.ts";
+import { printOut } from "../../../../src/cli/print.ts";
+import { Drills } from "../../../../src/copies/replication/verify/drills.ts";
+import { parseConfig } from "../../../../src/server/config/config.ts";
+import { lineLog } from "../../../../src/server/log/log.ts";
+import { createServerLog } from "../../../../src/server/log/server_log.ts";
+import { startServer } from "../../../../src/server/start_server.ts";
+import { simulateClock } from "../../../support/simulated_clock.ts";
+import { until } from "../../../support/until.ts";
 import { NIGHTS, RECOVERABLE_UNTIL, WORKLOADS } from "./workloads.ts";
-import { letCopiesRun } from "../../support/copies/held_copies.ts";
+import { letCopiesRun } from "../../../support/copies/held_copies.ts";
+import { findWrongFiles, listPaths } from "../outcome.ts";
+import { CREDENTIALS, readStatus, send } from "../requests.ts";
 
 export interface Plan {
-  readonly paths: Record<"data" | "photos" | "backup" | "mirror" | "offSite", string>;
+  readonly paths: Record<"photos" | "backup" | "mirror" | "offSite", string>;
+  readonly backupWords: readonly string[];
   readonly workload: keyof typeof WORKLOADS;
   readonly dataBytes: number;
   readonly nights: number;
@@ -37,20 +39,20 @@ export interface Incident {
 }
 
 const DAY_MS = 86_400_000;
-const CREDENTIALS = { accessKeyId: "the-owner", secretAccessKey: "the-owner-secret" };
-const SIGNER = new AwsClient({ ...CREDENTIALS, service: "s3" });
+/** The machine's settings, and the credentials of the off-site target. */
 const ENVIRONMENT = {
-  ZS3_ACCESS_KEY: CREDENTIALS.accessKeyId,
-  ZS3_SECRET_KEY: CREDENTIALS.secretAccessKey,
+  ...Deno.env.toObject(),
   ZS3_REMOTE_ACCESS_KEY: CREDENTIALS.accessKeyId,
   ZS3_REMOTE_SECRET_KEY: CREDENTIALS.secretAccessKey,
 };
 
-const { paths, workload, dataBytes, nights, copyFlags }: Plan = JSON.parse(Deno.args[0]);
+const { paths, backupWords, workload, dataBytes, nights, copyFlags }: Plan = JSON.parse(
+  Deno.args[0],
+);
 /** The acknowledged content of the bucket `jobs`. */
 const stored = new Map<string, Uint8Array>();
 const originals = new Map<string, Uint8Array>();
-let backupJob = ["backup", `--data-dir=${paths.data}`, `--to=${paths.backup}`];
+let backupJob = [...backupWords];
 let night = 0;
 let uploads = 0;
 
@@ -60,13 +62,15 @@ clock.wrongMs = -(NIGHTS + 1) * DAY_MS;
 const startMs = clock.now();
 const drills = countDrills();
 letCopiesRun(); // An ordinary installation copies while its jobs write.
-const offSite = await start(paths.offSite, "copy", () => {});
-const server = await start(paths.data, `jobs,photos:dir=${paths.photos}`, (line) => {
+const offSite = await start(
+  ["--port=0", `--data-dir=${paths.offSite}`, "--buckets=copy"],
+  () => {},
+);
+const server = await start([], (line) => {
   report(`the server logged: ${line}`);
 });
-const port = `--port=${new URL(server.url).port}`;
 for (const to of [paths.mirror, `${offSite.url}/copy`]) {
-  await run("replication", "add", "--all", `--to=${to}`, port, ...copyFlags);
+  await run("replication", "add", "--all", `--to=${to}`, ...copyFlags);
 }
 await settle();
 while (night < nights) {
@@ -75,10 +79,10 @@ while (night < nights) {
   await changeData();
   await settle();
   await backUp();
-  const { problemDetails } = await readStatus();
+  const { problemDetails } = await readStatus(server.url);
   for (const { kind, message } of problemDetails) report(`alarm ${kind}: ${message}`);
 }
-await run("replication", "verify", "--all", "--read", port);
+await run("replication", "verify", "--all", "--read");
 Deno.exit(0);
 
 function report(text: string, isFailure = false): void {
@@ -101,20 +105,12 @@ function countDrills(): { readonly running: number } {
   return drills;
 }
 
-function start(dataDir: string, buckets: string, onLine: (line: string) => void) {
-  const config = parseConfig([
-    ...["--host=127.0.0.1", "--port=0", "--console-port=off", "--threads=1", "--log-level=error"],
-    ...[`--data-dir=${dataDir}`, `--buckets=${buckets}`],
-  ], ENVIRONMENT);
+function start(flags: readonly string[], onLine: (line: string) => void) {
+  const config = parseConfig(
+    ["--console-port=off", "--threads=1", "--log-level=error", ...flags],
+    ENVIRONMENT,
+  );
   return startServer(config, { log: createServerLog(config, onLine) });
-}
-
-async function send(method: string, path: string, body?: Uint8Array): Promise<Response> {
-  return await fetch(await SIGNER.sign(server.url + path, { method, body }));
-}
-
-async function readStatus() {
-  return await (await send("GET", "/_zs3/status")).json();
 }
 
 /** Runs a command that must succeed, and returns its lines. */
@@ -137,9 +133,8 @@ async function tryToRun(words: string[]) {
 async function changeData(): Promise<void> {
   for (const [key, share] of WORKLOADS[workload](night)) {
     const body = share ? new Uint8Array(Math.floor(share * dataBytes)).fill(++uploads) : undefined;
-    const response = await send(body ? "PUT" : "DELETE", `/jobs/${key}`, body);
-    const text = await response.text();
-    if (!response.ok) fail(`the server refused ${key}: ${/<Code>(\w+)/.exec(text)?.[1]}`);
+    const { code, text } = await send(server.url, body ? "PUT" : "DELETE", `jobs/${key}`, {}, body);
+    if (code >= 300) fail(`the server refused ${key}: ${/<Code>(\w+)/.exec(text)?.[1]}`);
     if (body && night === 1) originals.set(key, body);
     if (body) stored.set(key, body);
     else stored.delete(key);
@@ -153,7 +148,8 @@ async function backUp(): Promise<void> {
     const [, command] = /^ {2}zs3 (backup .*)/m.exec(lines.join("\n")) ??
       fail(`backup failed: ${lines.join("\n")}`);
     backupJob = command.split(" ");
-    report(`backup advised: ${backupJob.slice(3).join(" ")}`);
+    const choices = backupJob.slice(1).filter((word) => !/^--(data-dir|to)=/.test(word));
+    report(`backup advised: ${choices.join(" ")}`);
     lines = await run(...backupJob);
   }
   if (backupJob.includes("--link")) lines = lines.filter((line) => !/not verified/.test(line));
@@ -171,7 +167,7 @@ async function settle(): Promise<void> {
   let status;
   await until(async () => {
     clock.advance(2000);
-    const { serverTargets = [], replication = [] } = status = await readStatus();
+    const { serverTargets = [], replication = [] } = status = await readStatus(server.url);
     return serverTargets.filter(({ state }) => state === "current").length === 2 &&
       !replication.some(clock.isUpkeepDue) && hasAllData(paths.mirror);
   }, () => `the copies in night ${night}: ${JSON.stringify(status)}`);
@@ -179,13 +175,7 @@ async function settle(): Promise<void> {
 
 function hasAllData(root: string): boolean {
   // A served folder also has zs3's temporary directory.
-  const count = (folder: string) => readdirSync(folder).filter((it) => /^\w/.test(it)).length;
-  try {
-    return count(`${root}/photos`) === count(paths.photos) &&
-      count(`${root}/jobs`) === stored.size &&
-      stored.entries().every(([key, body]) => readFileSync(`${root}/jobs/${key}`).equals(body));
-  } catch (error) {
-    if (error.code === "ENOENT") return false;
-    throw error;
-  }
+  const count = (folder: string) => listPaths(folder, (name) => /^\w/.test(name)).length;
+  return count(`${root}/photos`) === count(paths.photos) && count(`${root}/jobs`) === stored.size &&
+    findWrongFiles(`${root}/jobs`, stored).size === 0;
 }

@@ -1,16 +1,17 @@
 /** The manual's procedures for a running installation, as an impatient owner follows them. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { CTIME_LAG_MS } from "../../../src/standalone/catalog/file_evidence.ts";
+import { CTIME_LAG_MS } from "../../../../src/standalone/catalog/file_evidence.ts";
 import { dirname } from "node:path/posix";
-import { expectFaults } from "../../support/internal_errors.ts";
-import type { SeededRandom } from "../../support/seed.ts";
-import { until } from "../../support/until.ts";
+import { expectFaults } from "../../../support/internal_errors.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
+import { until } from "../../../support/until.ts";
 import { checkCopies, checkRestored, findUnserved, settle } from "./checks.ts";
-import { backUp, backupWords, runDisturbed, runOrdinary, unnamed, VERIFY } from "./commands.ts";
+import { backUp, runDisturbed, runOrdinary, unnamed, VERIFY } from "./commands.ts";
 import { changeByHand } from "./file_steps.ts";
 import type { Owner } from "./owner.ts";
-import { isWithin, listPaths, pathsOf, readTree, shell } from "./tree.ts";
+import { isWithin, pathsOf, readTree, shell } from "./tree.ts";
+import { listPaths } from "../outcome.ts";
 
 /** Stops or kills the server, and changes files while it is down. */
 export async function restart(owner: Owner, random: SeededRandom): Promise<void> {
@@ -34,7 +35,7 @@ export async function goBack(owner: Owner, random: SeededRandom): Promise<void> 
   const wanted = new Map([...owner.keptOf(moment)].filter(([path]) => isWithin(path, folder)));
   const flags = [`--at=${moment.at}`, "--yes", ...isDeleting ? ["--delete"] : []];
   const { code } = await runOrdinary(owner, ["restore", path, ...flags]);
-  const after = readTree(owner.machine.share);
+  const after = readTree(owner.machine.folder);
   checkRestored(owner, wanted, before, after);
   const later = pathsOf(before, "file").filter((path) => !moment.tree.has(path));
   const wrong = later.filter((path) => after.has(path) === (isDeleting && isWithin(path, folder)));
@@ -56,13 +57,13 @@ export async function loseFiles(owner: Owner, random: SeededRandom): Promise<voi
   const script = isAccident
     ? `rm -r "$1"/[a-z]*`
     : `mv "$1" "$1.dead${owner.step}"; mkdir -m 755 "$1"`;
-  shell(machine.root, script, [machine.share]);
+  shell(machine.root, script, [machine.folder]);
   owner.note(isAccident ? "all files are removed by accident" : "the share's disk is replaced");
-  const before = readTree(machine.share);
+  const before = readTree(machine.folder);
   const words = ["restore", "own", "--yes", ...isAccident && owner.hasPast ? [`--at=${at}`] : []];
-  const other = random.oneIn(3) ? backupWords(owner) : [...VERIFY, "--delete-extra"];
+  const other = random.oneIn(3) ? owner.machine.backupWords() : [...VERIFY, "--delete-extra"];
   owner.backedUp = undefined;
-  const { code } = await runDisturbed(owner, random, { words, folder: machine.share, other });
+  const { code } = await runDisturbed(owner, random, { words, folder: machine.folder, other });
   if (code !== 0) {
     await until(async () => {
       const { restores = [] } = await machine.status();
@@ -70,7 +71,7 @@ export async function loseFiles(owner: Owner, random: SeededRandom): Promise<voi
     }, "the end of the restore");
     await owner.run(...words);
   }
-  const after = readTree(machine.share);
+  const after = readTree(machine.folder);
   checkRestored(owner, owner.tree, before, after);
   owner.countReturn();
   owner.accept(after);
@@ -83,14 +84,14 @@ export async function moveShare(owner: Owner, random: SeededRandom): Promise<voi
   await backUp(owner);
   await checkCopies(owner);
   await machine.stop("SIGTERM");
-  const old = machine.share;
-  machine.share = `${machine.root}/disk2/share${owner.step}`;
-  copyPartly(owner, random, old, machine.share);
+  const old = machine.folder;
+  machine.folder = `${machine.root}/disk2/share${owner.step}`;
+  copyPartly(owner, random, old, machine.folder);
   const refusal = await machine.tryStart();
-  await owner.run(...backupWords(owner));
+  await owner.run(...owner.machine.backupWords());
   owner.backedUp = undefined;
   await checkCopies(owner);
-  shell(machine.root, 'cp -au "$1"/[a-z]* "$2"', [old, machine.share]);
+  shell(machine.root, 'cp -au "$1"/[a-z]* "$2"', [old, machine.folder]);
   if (refusal !== undefined) await machine.start();
   owner.countReturn();
 }
@@ -101,7 +102,7 @@ export async function rotateKey(owner: Owner, random: SeededRandom): Promise<voi
   const [old = "", ...older] = machine.keys;
   const all = [`key-${owner.step}`, old, ...older];
   await restartWithKeys(owner, all);
-  const other = random.pick([backupWords(owner), [...VERIFY, "--read"]]);
+  const other = random.pick([owner.machine.backupWords(), [...VERIFY, "--read"]]);
   owner.backedUp = undefined;
   const plan = { words: ["rekey", old], folder: `${machine.dataDir}/docs`, other };
   const isRekeyed = random.oneIn(2) && (await runDisturbed(owner, random, plan)).code === 0;

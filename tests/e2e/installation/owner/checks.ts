@@ -1,19 +1,18 @@
 /** Checks of the share, the server and the copies against what the owner has stored. */
 
-import { until } from "../../support/until.ts";
+import { until } from "../../../support/until.ts";
 import type { Moment, Owner } from "./owner.ts";
 import {
   askUsers,
   CLOCK_FILE,
   findDifferences,
-  findText,
-  listPaths,
   readTree,
   sameAccess,
   sameContent,
   sameRights,
   type Tree,
 } from "./tree.ts";
+import { findWrongFiles, listPaths, readFiles } from "../outcome.ts";
 
 /** The text of each `BUCKET/KEY`. */
 type Objects = Iterable<readonly [string, string]>;
@@ -28,7 +27,7 @@ export async function checkCopies(owner: Owner): Promise<void> {
   const past = owner.moments.flatMap((moment) => [...owner.keptOf(moment).values()])
     .filter(({ kind }) => kind === "file").map(({ content }) => content);
   // Without a past, a deletion can reach the mirror before the copy of the same content does.
-  const inShare = owner.hasPast ? new Set() : readTexts(machine.share);
+  const inShare = owner.hasPast ? new Set() : readTexts(machine.folder);
   const copies = [
     ["mirror", machine.mirror, [...present.filter((text) => !inShare.has(text)), ...past]],
     ["backup", `${machine.root}/disk3/backups`, present],
@@ -54,7 +53,7 @@ export function checkPrivacy(owner: Owner): void {
 }
 
 export function checkShare(owner: Owner): void {
-  const trees = [owner.tree, readTree(owner.machine.share)] as const;
+  const trees = [owner.tree, readTree(owner.machine.folder)] as const;
   const paths = trees.flatMap((tree) => [...tree.keys()]);
   const changed = findDifferences(paths, trees, (a, b) => sameContent(a, b) && sameAccess(a, b));
   owner.expectNone("the share changes only when someone asks for it", changed);
@@ -72,13 +71,10 @@ export function checkRestored(owner: Owner, wanted: Tree, before: Tree, after: T
 
 /** Describes, by name, the objects that a mirror or a backup does not have as plain files. */
 export function findUncopied(root: string, objects: Objects): Map<string, string> {
-  const wrong = new Map<string, string>();
-  for (const [name, wanted] of objects) {
-    const found = findText(`${root}/${name}`);
-    const isCopied = name.startsWith("docs/secret") ? found !== undefined : found === wanted;
-    if (!isCopied) wrong.set(name, `${name} has ${JSON.stringify(found)} instead of "${wanted}"`);
-  }
-  return wrong;
+  const wanted = [...objects].map(([name, text]) =>
+    [name, name.startsWith("docs/secret") ? undefined : text] as const
+  );
+  return findWrongFiles(root, wanted);
 }
 
 /** Describes, by name, the objects that the server does not serve with the given text. */
@@ -97,7 +93,7 @@ export async function findUnserved(owner: Owner, objects: Objects): Promise<Map<
 export async function settle(owner: Owner): Promise<Moment> {
   const { machine } = owner;
   const clock = new Date().toISOString();
-  Deno.writeTextFileSync(`${machine.share}/${CLOCK_FILE}`, clock);
+  Deno.writeTextFileSync(`${machine.folder}/${CLOCK_FILE}`, clock);
   const objects = owner.objects().set(`own/${CLOCK_FILE}`, clock);
   let missing: string[] = [];
   await until(async () => {
@@ -121,6 +117,5 @@ export async function settle(owner: Owner): Promise<Moment> {
 }
 
 function readTexts(root: string): Set<string> {
-  const paths = listPaths(root, (name) => name !== ".index");
-  return new Set(paths.flatMap((path) => findText(`${root}/${path}`) ?? []));
+  return new Set(readFiles(root, (name) => name !== ".index").values().map(String));
 }

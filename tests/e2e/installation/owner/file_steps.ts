@@ -4,7 +4,7 @@
  */
 
 import { posix } from "node:path";
-import type { SeededRandom } from "../../support/seed.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
 import { settle } from "./checks.ts";
 import { type Change, drawChangeByHand, drawRequest, newText } from "./file_changes.ts";
 import type { Request } from "./file_changes.ts";
@@ -59,7 +59,7 @@ export async function storeDocument(owner: Owner, random: SeededRandom): Promise
 }
 
 async function applyChange(owner: Owner, { script, request }: Change): Promise<void> {
-  const share = owner.machine.share;
+  const share = owner.machine.folder;
   const twin = `${owner.machine.root}/twin`;
   // A new twin for each change keeps one fault from causing findings in all later steps.
   shell(share, `rm -rf "$1"; mkdir -m 755 "$1"; cp -a [a-z]* "$1"; cd "$1"; ${script}`, [twin]);

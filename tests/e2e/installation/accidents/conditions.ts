@@ -1,6 +1,6 @@
 /** Combines the accidents with the conditions under which they happen. */
 
-import { SeededRandom } from "../../support/seed.ts";
+import { SeededRandom } from "../../../support/seed.ts";
 import { ACCIDENTS, CHORES } from "./accidents.ts";
 import { PLACES } from "./home.ts";
 

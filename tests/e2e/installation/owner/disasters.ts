@@ -1,8 +1,8 @@
 /** The ways in which a program ends: the data directory is lost, and a copy must bring it back. */
 
-import type { SeededRandom } from "../../support/seed.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
 import { checkCopies, checkRestored, findUnserved, settle } from "./checks.ts";
-import { backUp, backupWords, runOrdinary } from "./commands.ts";
+import { backUp, runOrdinary } from "./commands.ts";
 import { storeDocument } from "./file_steps.ts";
 import type { Owner } from "./owner.ts";
 import { copyPartly } from "./procedures.ts";
@@ -20,11 +20,11 @@ export async function recoverFromBackup(owner: Owner, random: SeededRandom): Pro
   if (backedUp === undefined) throw new Error("an undisturbed server cannot be backed up");
   for (let n = 0; n < 6; n++) await storeDocument(owner, random);
   await machine.stop("SIGKILL");
-  machine.isShareServed = false;
+  machine.isFolderServed = false;
   if (random.oneIn(2)) {
     shell(root, 'rm -r "$1"', [dataDir]);
     copyPartly(owner, random, backup, dataDir);
-    await owner.run(...backupWords(owner));
+    await owner.run(...owner.machine.backupWords());
     await checkCopies(owner);
   }
   owner.note("the backup is copied over the data directory");
@@ -48,12 +48,12 @@ export async function recoverFromMirror(owner: Owner, random: SeededRandom): Pro
   await machine.stop("SIGTERM");
   owner.note(`the owner loses: ${loss}`);
   shell(machine.root, loss === "catalog" ? "rm -r data/.index" : "rm -r data");
-  if (loss === "both disks") shell(machine.share, "rm -r ./*");
-  const before = readTree(machine.share);
+  if (loss === "both disks") shell(machine.folder, "rm -r ./*");
+  const before = readTree(machine.folder);
   const at = moment === undefined ? [] : [`--at=${moment.at}`];
   await runOrdinary(owner, ["restore", "--all", `--from=${machine.mirror}`, "--yes", ...at]);
   const wanted = moment === undefined ? owner.tree : owner.keptOf(moment);
-  checkRestored(owner, wanted, before, readTree(machine.share));
+  checkRestored(owner, wanted, before, readTree(machine.folder));
   if (moment !== undefined) return;
   await machine.start();
   const wrong = await findUnserved(owner, owner.objects());

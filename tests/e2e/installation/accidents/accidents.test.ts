@@ -4,18 +4,18 @@
  * zs3 advises, or that command or the backup fails and says what is missing.
  */
 
-import { eachLimited } from "../../../src/base/async/concurrency.ts";
-import { findTool, runTool } from "../../support/clients/tools.ts";
-import { isMountable } from "../../support/disks/small_disk.ts";
-import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
-import { expectFaults } from "../../support/internal_errors.ts";
-import { canRunUnprivileged } from "../../support/programs/unprivileged.ts";
-import { seedsToRun } from "../../support/random_work.ts";
-import { SeededRandom } from "../../support/seed.ts";
-import { TempDir } from "../../support/temp_dir.ts";
+import { eachLimited } from "../../../../src/base/async/concurrency.ts";
+import { findTool, runTool } from "../../../support/clients/tools.ts";
+import { isMountable } from "../../../support/disks/small_disk.ts";
+import { IS_EXHAUSTIVE } from "../../../support/exhaustive.ts";
+import { expectFaults } from "../../../support/internal_errors.ts";
+import { canRunUnprivileged } from "../../../support/programs/unprivileged.ts";
+import { seedsToRun } from "../../../support/random_work.ts";
+import { SeededRandom } from "../../../support/seed.ts";
+import { TempDir } from "../../../support/temp_dir.ts";
 import { type Conditions, coverPairs, describe, drawConditions, USUAL } from "./conditions.ts";
 import { runTrial } from "./trial.ts";
-import { letCopiesRun } from "../../support/copies/held_copies.ts";
+import { letCopiesRun } from "../../../support/copies/held_copies.ts";
 
 /** The trials of CI. Release 1.0.0-rc.2 fails all but the chores. */
 const KNOWN: Partial<Conditions>[] = [

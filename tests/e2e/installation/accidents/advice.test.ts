@@ -2,13 +2,13 @@
 /** Tests what the status says about a disk that is missing or full. */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { expectFaults } from "../../support/internal_errors.ts";
+import { expectFaults } from "../../../support/internal_errors.ts";
 import { change, findOutage, testHome } from "./mirrored_home.ts";
 
 for (const place of ["a served disk", "a bucket's disk"]) {
   testHome(`the loss of ${place} names the copy, and then the restore`, place, async (home) => {
     await change(home, "echo 1 >1");
-    await home.unplug();
+    await home.disks.unplug("photos");
     for (const isRestarted of [false, true]) {
       if (isRestarted) await home.restart();
       const { actions } = await findOutage(home);

@@ -1,11 +1,11 @@
 /** Draws and runs one program of an owner, and compares it with the same program on a release. */
 
-import { SeededRandom } from "../../support/seed.ts";
+import { SeededRandom } from "../../../support/seed.ts";
 import { checkCopies, checkPrivacy, checkShare, settle } from "./checks.ts";
 import { backUp, backUpDisturbed, verify } from "./commands.ts";
 import { recoverFromBackup, recoverFromMirror } from "./disasters.ts";
 import { changeByHand, changeThroughS3, storeDocument } from "./file_steps.ts";
-import { Machine } from "./machine.ts";
+import { Machine } from "../machine.ts";
 import { type Finding, Owner, type Step } from "./owner.ts";
 import { goBack, loseFiles, moveShare, restart, rotateKey } from "./procedures.ts";
 import { drawShare } from "./shares.ts";
@@ -20,6 +20,24 @@ export interface RunOptions {
   readonly isShort?: boolean;
 }
 
+/** The served folder `own` has one disk, and the mirror and the backup have another. */
+const SETUP = {
+  disks: {
+    share: { kind: "tmpfs", at: "disk2", sizeMiB: 1024 },
+    copies: { kind: "tmpfs", at: "disk3", sizeMiB: 1024 },
+  },
+  plugged: ["share", "copies"],
+  paths: {
+    dataDir: "data",
+    folder: "disk2/share",
+    mirror: "disk3/mirror",
+    backup: "disk3/backups/nightly",
+  },
+  bucket: "own",
+  otherBuckets: ["docs"],
+  serverFlags: ["--threads=1", "--log-level=error"],
+  backupFlags: ["--json"],
+} as const;
 const CHANGES = [changeThroughS3, changeThroughS3, changeThroughS3, changeByHand, changeByHand];
 const ROUTINES = [backUp, backUp, backUpDisturbed, verify, restart];
 const PROCEDURES = [goBack, goBack, loseFiles, loseFiles, moveShare, rotateKey];
@@ -33,8 +51,14 @@ export async function runProgram(seed: number, options: RunOptions = {}): Promis
   const isPrivileged = random.oneIn(4);
   const hasPast = !random.oneIn(3);
   const steps = drawSteps(random);
-  await using machine = await Machine.open({ main, isPrivileged });
-  shell(machine.share, drawShare(random));
+  await using machine = await Machine.open({
+    ...SETUP,
+    main,
+    user: isPrivileged ? "root" : "root without capabilities",
+  });
+  machine.keys = ["key-0"];
+  shell(machine.root, "mkdir -m 755 disk2/share disk3/backups");
+  shell(machine.folder, drawShare(random));
   const owner = new Owner(machine, hasPast);
   owner.note(`the server is ${isPrivileged ? "root" : "unprivileged"}`);
   try {

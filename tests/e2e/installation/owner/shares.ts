@@ -1,7 +1,8 @@
 /** Draws the folders and files of a share, with the access that people give them. */
 
-import type { SeededRandom } from "../../support/seed.ts";
-import { FAMILY, USERS, WORK } from "./tree.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
+import { FAMILY, WORK } from "../users.ts";
+import { USERS } from "./tree.ts";
 
 const ALICE = USERS.alice.uid;
 const CAROL = USERS.carol.uid;

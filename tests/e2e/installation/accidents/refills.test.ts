@@ -7,15 +7,15 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { openFileStore } from "../../../src/standalone/file_store.ts";
-import { until } from "../../support/until.ts";
-import type { Home } from "./home.ts";
+import { openFileStore } from "../../../../src/standalone/file_store.ts";
+import { until } from "../../../support/until.ts";
 import { change, findOutage, restore, testHome } from "./mirrored_home.ts";
+import type { Machine } from "../machine.ts";
 
 const REPLACE_FOLDER = 'rm -rf "$PHOTOS"; mkdir "$PHOTOS"';
 
 /** Creates the bucket a day ago, so that its removals can age. */
-async function createEarlier({ dataDir, folder }: Home): Promise<void> {
+async function createEarlier({ dataDir, folder }: Machine): Promise<void> {
   Deno.mkdirSync(dataDir);
   const folders = new Map([["photos", { path: folder, isReadOnly: false }]]);
   const objectClock = { now: () => Date.now() - 86_400_000 };
@@ -24,7 +24,7 @@ async function createEarlier({ dataDir, folder }: Home): Promise<void> {
 }
 
 /** Makes the removals so far two hours old. */
-async function ageRemovals(home: Home): Promise<void> {
+async function ageRemovals(home: Machine): Promise<void> {
   await home.stop();
   {
     using catalog = new DatabaseSync(`${home.dataDir}/.index/catalog.db`);

@@ -2,11 +2,11 @@
 /** Runs the cron jobs of ordinary installations, with earlier releases as their controls. */
 
 import { assert, assertEquals } from "@std/assert";
-import { findTool } from "../../support/clients/tools.ts";
-import { isMountable } from "../../support/disks/small_disk.ts";
-import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
-import { LAST_RELEASE } from "../../support/releases/last_release.ts";
-import { findRelease } from "../../support/releases/releases.ts";
+import { findTool } from "../../../support/clients/tools.ts";
+import { isMountable } from "../../../support/disks/small_disk.ts";
+import { IS_EXHAUSTIVE } from "../../../support/exhaustive.ts";
+import { LAST_RELEASE } from "../../../support/releases/last_release.ts";
+import { findRelease } from "../../../support/releases/releases.ts";
 import { type Installation, INSTALLATIONS, REMARKS } from "./installations.ts";
 import type { Incident } from "./live_nights.ts";
 import { runNights } from "./run_nights.ts";

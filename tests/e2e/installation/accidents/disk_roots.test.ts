@@ -3,28 +3,28 @@
 
 import { existsSync } from "node:fs";
 import { assertEquals, assertMatch } from "@std/assert";
-import { until } from "../../support/until.ts";
+import { until } from "../../../support/until.ts";
 import { change, testHome } from "./mirrored_home.ts";
 
 testHome("an older disk with an old rsync copy is refused", "a served disk", async (home) => {
   await home.shell('for n in 1 2 3; do echo old >"$PHOTOS"/$n; done; rsync -a "$PHOTOS"/ copy');
-  await home.unplug();
-  await home.mount("older");
+  await home.disks.unplug("photos");
+  await home.disks.plug("older");
   await home.shell('rsync -a copy/ "$PHOTOS"');
-  await home.unplug();
-  await home.mount("photos");
+  await home.disks.unplug("older");
+  await home.disks.plug("photos");
   await change(home, "echo newer >1; echo newer >4");
   await home.stop();
-  await home.unplug();
-  await home.mount("older");
+  await home.disks.unplug("photos");
+  await home.disks.plug("older");
   await home.start();
   assertEquals(await home.client.get("photos", "1"), "ServiceUnavailable");
   assertEquals(await home.client.put("photos", "stray", "stray"), "ServiceUnavailable");
   assertMatch((await home.command("status")).text, /the directory of the bucket photos is missing/);
   assertEquals(existsSync(`${home.folder}/%~tmp`), false);
   assertEquals(Deno.readTextFileSync(`${home.root}/mirror/photos/1`), "newer\n");
-  await home.unplug();
-  await home.mount("photos");
+  await home.disks.unplug("older");
+  await home.disks.plug("photos");
   assertEquals(await home.client.get("photos", "1"), "newer\n");
 });
 

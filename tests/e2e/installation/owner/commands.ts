@@ -1,23 +1,20 @@
 /** Runs an owner's commands, interrupts or overlaps them, and checks what their success claims. */
 
-import type { SeededRandom } from "../../support/seed.ts";
-import { until } from "../../support/until.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
+import { until } from "../../../support/until.ts";
 import { checkCopies, findUncopied } from "./checks.ts";
 import { changeThroughS3 } from "./file_steps.ts";
-import type { Result, Running } from "./machine.ts";
+import type { Running } from "../machine.ts";
+import type { Result } from "../requests.ts";
 import type { Owner } from "./owner.ts";
 
 export const VERIFY = ["replication", "verify", "--all", "--json"];
 /** Ends the wait for a backup that needs a lock of the suspended server. */
 const STANDSTILL_MS_MAX = 10_000;
 
-export function backupWords({ machine }: Owner): string[] {
-  return ["backup", `--to=${machine.backup}`, "--json"];
-}
-
 /** Runs a backup that nothing disturbs. */
 export async function backUp(owner: Owner): Promise<void> {
-  const result = await runOrdinary(owner, backupWords(owner));
+  const result = await runOrdinary(owner, owner.machine.backupWords());
   const objects = owner.objects();
   if (!isMade(result)) owner.expectNone("an undisturbed backup is made", [result.text]);
   const isWhole = checkBackup(owner, result, objects);
@@ -27,7 +24,7 @@ export async function backUp(owner: Owner): Promise<void> {
 /** Runs a backup that is killed, or during which the owner works or starts a second backup. */
 export async function backUpDisturbed(owner: Owner, random: SeededRandom): Promise<void> {
   const { machine } = owner;
-  const words = backupWords(owner);
+  const words = owner.machine.backupWords();
   const before = owner.objects();
   const how = random.pick(["SIGINT", "SIGKILL", "work", "twice"] as const);
   const second = how === "twice" ? machine.launch(words) : undefined;

@@ -1,7 +1,8 @@
 /** The state of one program: what the owner has stored, what has been promised, and what broke. */
 
-import type { SeededRandom } from "../../support/seed.ts";
-import type { Machine, Result } from "./machine.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
+import type { Machine } from "../machine.ts";
+import type { Result } from "../requests.ts";
 import { readTree, sameAccess, sameContent, type Tree } from "./tree.ts";
 
 export type Step = (owner: Owner, random: SeededRandom) => Promise<void>;
@@ -53,7 +54,7 @@ export class Owner {
   readonly observations: Observation[] = [];
 
   constructor(readonly machine: Machine, readonly hasPast: boolean) {
-    this.tree = readTree(machine.share);
+    this.tree = readTree(machine.folder);
   }
 
   /** Returns the text of each `BUCKET/KEY` that the owner wants to have. */
@@ -105,7 +106,7 @@ export class Owner {
   }
 
   async run(...words: string[]): Promise<Result> {
-    return this.noteResult(words, await this.machine.launch(words).ended);
+    return this.noteResult(words, await this.machine.command(...words));
   }
 
   /** Works like `run`, and ends the program unless the command succeeds. */

@@ -6,12 +6,14 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as s3 from "@aws-sdk/client-s3";
-import { COARSEST_DISK_CLOCK_MS } from "../../../src/standalone/files/folder_names.ts";
-import { readTree } from "../../support/disks/tree.ts";
-import { until } from "../../support/until.ts";
+import { MiB } from "../../../../src/base/limits.ts";
+import { COARSEST_DISK_CLOCK_MS } from "../../../../src/standalone/files/folder_names.ts";
+import { until } from "../../../support/until.ts";
 import { ACCIDENTS, CHORES } from "./accidents.ts";
 import type { Conditions } from "./conditions.ts";
-import { DISK_BYTES, Home } from "./home.ts";
+import { DISK_MIB, openHome } from "./home.ts";
+import { findWrongFiles, readFiles } from "../outcome.ts";
+import type { Machine } from "../machine.ts";
 
 export interface Scale {
   readonly photos: number;
@@ -26,13 +28,12 @@ const VERSIONED_KEY = "misc/edited.txt";
 /** Throws, with the history of the trial, unless the owner gets everything back or is warned. */
 export async function runTrial(conditions: Conditions, scale: Scale): Promise<void> {
   const { accident, chore, place, protection, hasCreationTimes } = conditions;
-  await using home = new Home({
+  await using home = await openHome({
     place,
     hasCreationTimes,
     hasMirror: protection.includes("mirror"),
     isCramped: protection.includes("cramped"),
   });
-  await home.open();
   const trial = new Trial(home, conditions, scale);
   try {
     await trial.prepare();
@@ -43,10 +44,10 @@ export async function runTrial(conditions: Conditions, scale: Scale): Promise<vo
 }
 
 class Trial {
-  #photos: Map<string, string>;
+  #photos: Map<string, Uint8Array>;
   #noncurrentId: string | undefined;
 
-  constructor(readonly home: Home, readonly conditions: Conditions, readonly scale: Scale) {}
+  constructor(readonly home: Machine, readonly conditions: Conditions, readonly scale: Scale) {}
 
   get #accident() {
     return ACCIDENTS[this.conditions.accident] ?? {};
@@ -58,13 +59,13 @@ class Trial {
 
   async prepare(): Promise<void> {
     const { home, conditions: { isListed }, scale: { photos } } = this;
-    const bytes = home.setup.isCramped ? Math.floor(0.6 * DISK_BYTES / photos) : 3000;
+    const bytes = this.#has("cramped") ? Math.floor(0.6 * DISK_MIB * MiB / photos) : 3000;
     await home.shell(`mkdir -p stash/album stash/misc wrong; echo unrelated >wrong/notes.txt
       for n in $(seq ${photos}); do head -c ${bytes} /dev/urandom >stash/album/$n.jpg; done
       mv stash/album/{2,3,4}.jpg stash/misc`);
     const fill = () => home.shell('cp -a stash/* "$PHOTOS"');
     if (this.#accident.hidesOlderFiles) await this.#serveWithoutDisk(fill);
-    await home.mount("photos");
+    await home.disks.plug("photos");
     const isMoved = this.#accident.hidesOlderFiles;
     await home.shell(`mkdir -p "$PHOTOS"; ${isMoved ? 'cp -a old/. "$PHOTOS"' : ""}`);
     if (isListed && !isMoved) await fill();
@@ -73,7 +74,7 @@ class Trial {
     else assertEquals(await home.client.put("photos", VERSIONED_KEY, "new"), "ok");
     if (!isListed && !isMoved) await fill();
     await home.shell(`printf new >stash/${VERSIONED_KEY}`);
-    this.#photos = await readTree(`${home.root}/work/stash`);
+    this.#photos = readFiles(`${home.root}/work/stash`);
     if (isListed) assertEquals(await home.list(), "ok");
     if (this.#has("mirror")) await home.untilCopied();
     if (!this.#has("backup")) return;
@@ -197,17 +198,17 @@ class Trial {
     const { home, conditions: { restart } } = this;
     if (restart === "before") await home.restart();
     if (restart === "around") await home.stop();
-    await home.unplug();
+    await home.disks.unplug("photos");
     if (restart === "during") await home.restart();
-    if (disk === "blank") await home.mount("blank");
+    if (disk === "blank") await home.disks.plug("blank");
     if (disk === "blank") await home.shell('mkdir -p "$PHOTOS"');
     await this.#finishRestart();
     assertEquals(await home.client.put("photos", "stray", "stray"), "ServiceUnavailable");
     const backup = await this.#runNights();
     if (backup !== undefined) assertEquals(backup.code, 1, "the backup");
     assertMatch((await home.command("status")).text, /^! the directory of the bucket photos/m);
-    if (disk === "blank") await home.unplug();
-    await home.mount("photos");
+    if (disk === "blank") await home.disks.unplug("blank");
+    await home.disks.plug("photos");
     await this.#requirePhotos();
   }
 
@@ -245,7 +246,7 @@ class Trial {
       await home.shell(`cp -a --backup=numbered ${home.backup}/.missing/*/photos/. "$PHOTOS"`);
     } else if (/directory of the bucket photos is missing/.test(text)) {
       // The owner brings the directory back, and the status says how to have it served.
-      const flags = home.setup.isCramped ? "-aln" : "-an";
+      const flags = this.#has("cramped") ? "-aln" : "-an";
       await home.shell(`cp ${flags} ${home.backup}/photos/. "$PHOTOS"`);
       const command = /mkdir -p ('[^']*'|[^\s`]+)/.exec((await home.command("status")).text);
       if (command !== null) await home.shell(command[0]);
@@ -257,8 +258,7 @@ class Trial {
 
   async #requirePhotos(): Promise<void> {
     const { home } = this;
-    const found = await readTree(home.folder);
-    const lacking = [...this.#photos].filter(([path, content]) => found.get(path) !== content);
+    const lacking = [...findWrongFiles(home.folder, this.#photos).values()];
     assertEquals(lacking.length, 0, `${lacking.length} photos have not returned, as ${lacking[0]}`);
     const listed = await home.client.list("photos");
     assertEquals([...this.#photos.keys()].filter((key) => !listed.includes(key)), []);

@@ -1,13 +1,13 @@
 // Tags: soak
 /** Runs the random programs of an owner, with earlier releases as their controls. */
 
-import { findTool } from "../../support/clients/tools.ts";
-import { mayMount } from "../../support/disks/mount.ts";
-import { lacksUsers } from "../../support/disks/real_users.ts";
-import { assertNoInternalErrors } from "../../support/internal_errors.ts";
-import { seedsToRun, USES_FIXED_SEEDS } from "../../support/random_work.ts";
-import { isTestedRelease, LAST_RELEASE } from "../../support/releases/last_release.ts";
-import { findRelease } from "../../support/releases/releases.ts";
+import { findTool } from "../../../support/clients/tools.ts";
+import { mayMount } from "../../../support/disks/mount.ts";
+import { lacksUsers } from "../../../support/disks/real_users.ts";
+import { assertNoInternalErrors } from "../../../support/internal_errors.ts";
+import { seedsToRun, USES_FIXED_SEEDS } from "../../../support/random_work.ts";
+import { isTestedRelease, LAST_RELEASE } from "../../../support/releases/last_release.ts";
+import { findRelease } from "../../../support/releases/releases.ts";
 import { findRegressions, runProgram } from "./program.ts";
 
 /** Together, these programs have every routine, every procedure and both disasters. */
@@ -41,6 +41,6 @@ async function checkSeed(seed: number): Promise<void> {
     ...findings.map(({ step, promise, detail }) =>
       `Step ${step} broke "${promise}":\n    ${detail}`
     ),
-    `Replay it with: ZS3_TEST_SEED=${seed} deno test -A --no-check tests/e2e/owner/`,
+    `Replay it with: ZS3_TEST_SEED=${seed} deno test -A --no-check tests/e2e/installation/owner/`,
   ].join("\n"));
 }

@@ -1,8 +1,9 @@
 /** Draws changes to the share as shell commands, and as the equivalent S3 requests. */
 
 import { posix } from "node:path";
-import type { SeededRandom } from "../../support/seed.ts";
-import type { Machine, Result } from "./machine.ts";
+import type { SeededRandom } from "../../../support/seed.ts";
+import type { Machine } from "../machine.ts";
+import type { Result } from "../requests.ts";
 import type { Owner } from "./owner.ts";
 import { drawFileAccess, drawFolderAccess } from "./shares.ts";
 import { isWithin, pathsOf, type Tree } from "./tree.ts";

@@ -1,5 +1,8 @@
 /** Reads a folder tree with the system's own tools, and asks real users what they can read. */
 
+import { listPaths } from "../outcome.ts";
+import { FAMILY, WORK } from "../users.ts";
+
 export interface Entry {
   readonly kind: "folder" | "file" | "link";
   /** A file's text or a link's target. */
@@ -18,8 +21,6 @@ export type Likeness = (first: Entry, second: Entry) => boolean;
 
 /** A file in the share whose arrival in the mirror shows that earlier changes were noticed. */
 export const CLOCK_FILE = "Clock.txt";
-export const FAMILY = 4321;
-export const WORK = 4322;
 /** Each user's primary group has the user's id. The kernel needs no accounts for them. */
 export const USERS = {
   alice: { uid: 5001, groups: [FAMILY] },
@@ -57,20 +58,6 @@ export function readTree(root: string): Tree {
     });
   }
   return tree;
-}
-
-/** Returns the sorted paths below `root`. Tolerates concurrent changes, and follows no link. */
-export function listPaths(root: string, includes = (_name: string) => true): string[] {
-  const entries = unlessMissing(() => [...Deno.readDirSync(root)]) ?? [];
-  return entries.filter(({ name }) => includes(name)).flatMap((entry) => {
-    const below = entry.isDirectory ? listPaths(`${root}/${entry.name}`, includes) : [];
-    return [entry.name, ...below.map((path) => `${entry.name}/${path}`)];
-  }).sort();
-}
-
-/** Returns the text of a regular file, or undefined if there is none at this path. */
-export function findText(path: string): string | undefined {
-  return unlessMissing(() => Deno.lstatSync(path).isFile ? Deno.readTextFileSync(path) : undefined);
 }
 
 /** Returns `USER PATH` for each of the files that a user can read. */
@@ -128,13 +115,4 @@ function readAcls(root: string, paths: readonly string[]): Map<string, string> {
     const [_file, _owner, ...lines] = block.replace(/# |\S{3}\t+#effective:/g, "").split("\n");
     return [paths[index] ?? "", lines.join(" ")];
   }));
-}
-
-function unlessMissing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
 }
