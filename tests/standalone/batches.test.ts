@@ -153,8 +153,11 @@ for (const [name, restore] of Object.entries(RESTORES)) {
       Deno.writeTextFileSync(`${folder}/${waiting[0]}`, "the owner's");
       Deno.linkSync(`${folder}/${waiting[1]}`, `${root}/snapshot`); // This is no edit.
     });
-    const restored = await changeAll((key) => restore(store, infos[KEYS.indexOf(key)]));
-    assertEquals(KEYS.filter((key) => !restored.includes(key)), [waiting[0]]);
+    const refusals = [];
+    await changeAll((key) =>
+      restore(store, infos[KEYS.indexOf(key)]).catch(({ code }) => refusals.push([key, code]))
+    );
+    assertEquals(refusals, [[waiting[0], "PreconditionFailed"]]);
     assertEquals(await readText(store, waiting[0]), "the owner's");
   });
 }

@@ -1,5 +1,6 @@
 /** Tests listings of a large, flat served folder while other programs change it. */
 
+import { execFileSync } from "node:child_process";
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { assert, assertEquals } from "@std/assert";
 import { diskFiles } from "../../src/base/disk/files.ts";
@@ -146,3 +147,18 @@ Deno.test(
       }
     }),
 );
+
+Deno.test("a followed folder reports a name that is not UTF-8", LINUX_ONLY, async () => {
+  // The folder is too large for the walk of the status.
+  await using world = await openWith(1100);
+  const { store, path, list } = world;
+  const isReported = async () =>
+    (await store.index.listProblems()).some(({ message }) => /not valid UTF-8/.test(message));
+  const run = (command) =>
+    execFileSync("sh", ["-c", `${command} "$(printf 'caf\\351')"`], { cwd: path("") });
+  for (const [command, isThere] of [["touch", true], ["rm", false]]) {
+    run(command);
+    await list();
+    assertEquals(await isReported(), isThere);
+  }
+});

@@ -224,6 +224,7 @@ export class Journal {
     if (entry.isMaterialized) await this.#settler.settleEntry(entry);
     if (!this.#entries.isCurrent(entry) && !entry.isOverruled) return;
     this.#settleSoon();
+    if (entry.isOverruled && entry.yieldsToOwner) throw new S3Error("PreconditionFailed");
     throw fileUnchanged();
   }
 

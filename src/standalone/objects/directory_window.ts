@@ -11,7 +11,7 @@ import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { directoryToPrefix, isEscapedName, isPortablePath, pathToKey } from "../files/key_path.ts";
-import { classifyEntry, isIgnored, readFolder } from "../files/tree_walk.ts";
+import { classifyEntry, hasInvalidName, isIgnored, readFolder } from "../files/tree_walk.ts";
 import { ALL_KEYS, contains, type KeyRange } from "./key_ranges.ts";
 
 export interface WindowQuery {
@@ -100,6 +100,8 @@ export async function readNames(
   const entries = await look(() =>
     askEach(paths, (path) => {
       const kind = root.files.statExpected(join(root.path, path))?.kind;
+      // No lookup finds such a name. The status checks whether its entry exists.
+      if (hasInvalidName(root.files, join(root.path, path))) tree.skipped.note(bucket, path);
       return kind === undefined ? [] : [classifyEntry(root, path, kind)];
     }).flat()
   );
