@@ -187,8 +187,8 @@ export class Eviction {
   }
 
   /**
-   * Returns whether a program may still reopen a recorder's file by name, as `>>` does. Such a file
-   * does not go ahead of older ones, although it was sent, but `Recorder` removes it in its turn.
+   * Returns whether a program may still reopen a recorder's file by name, as `>>` does. Only
+   * `Recorder` removes such a file, if nothing else makes room.
    */
   isRecentFile({ versions: [newest] }: Candidate): boolean {
     const { openFiles, isRecorder } = this.#options;

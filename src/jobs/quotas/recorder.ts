@@ -93,7 +93,10 @@ export class Recorder {
     }
   }
 
-  /** Lists the oldest keys that are neither locked nor in flight, until they reach the goal. */
+  /**
+   * Lists the oldest keys that are neither locked nor in flight, until they reach the goal. Recent
+   * files come last, because a program that reopens one would replace its copy with the new lines.
+   */
   async #plan(
     findBytes: () => number,
     isExempt: Exemption,
@@ -102,6 +105,7 @@ export class Recorder {
     const { bucket, table, eviction, copies, clock } = this.#options;
     const isFree = ({ meta: { lock } }: ObjectInfo) => !(lock && isLocked(lock, clock.now()));
     const plan: Removable[] = [];
+    const recent: Removable[] = [];
     let plannedBytes = 0;
     let after: Use | undefined;
     for (let corrections = 0; plannedBytes < findBytes(); await nextTurn()) {
@@ -120,10 +124,15 @@ export class Recorder {
         return { ...candidate, hold, check };
       }));
       for (const each of examined.filter((each) => !isInFlight(each))) {
-        if (plannedBytes >= findBytes() && eviction.isRecentFile(each)) continue;
-        plan.push(each);
-        plannedBytes += each.use.bytes;
+        const isRecent = eviction.isRecentFile(each);
+        (isRecent ? recent : plan).push(each);
+        if (!isRecent) plannedBytes += each.use.bytes;
       }
+    }
+    for (const each of recent) {
+      if (plannedBytes >= findBytes()) break;
+      plan.push(each);
+      plannedBytes += each.use.bytes;
     }
     return plan;
   }

@@ -219,6 +219,13 @@ for (const sent of ["", "labcde"]) {
   });
 }
 
+Deno.test("a closed log that has just changed outlasts later uploads", LINUX, async () => {
+  await using recorder = await openRecorder("l", { ageMs: 0, seesWriters: true });
+  recorder.target.sent = "l";
+  await recorder.upload("abcde");
+  assertEquals(await recorder.pass(1000), "del");
+});
+
 Deno.test("after a start, recent files make room for uploads", LINUX, async () => {
   await using recorder = await openRecorder("abc", { ageMs: 0, seesWriters: true });
   await recorder.upload("d");
