@@ -537,14 +537,15 @@ export class FileReconciler implements Disposable {
     // A row without an ETag is from the discovery of this same file.
     const replacedMs = old?.etag ? old.modified : undefined;
     const isDiscovered = stat !== undefined && old?.etag === null && describesFile(old, stat);
-    // A restore to a time reads the id. The file has been there since its ctime, even if no request
-    // has met it, unless it was seen to be missing.
-    const sinceMs = stat && !change.isReturned(bucket, key, stat) ? findChangedMs(stat) : undefined;
+    // Without a copy, the id is the only date of a file that no request has met. The ctime does not
+    // show the move of a folder, so it must not date a file that replaces or returns to a known one.
+    const isUnmet = stat !== undefined && (old === undefined || isDiscovered) &&
+      !bucketInfo(row).settings?.replication && !change.isReturned(bucket, key, stat);
     const stamp = {
       timeMs,
       get versionId(): string {
         if (isDiscovered && old.version !== null) return old.version;
-        const idMs = Math.min(timeMs, Math.max(sinceMs ?? timeMs, replacedMs ?? 0));
+        const idMs = Math.min(timeMs, isUnmet && findChangedMs(stat) || timeMs);
         return newVersionId(idMs, old?.version ?? change.findLastVersion(bucket, key)?.id, random);
       },
     };

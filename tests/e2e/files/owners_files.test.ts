@@ -3,6 +3,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { globSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -84,6 +85,24 @@ Deno.test("a file that is moved in with its folder comes after the key's earlier
   await it.restore("home", `--at=${at}`);
   assertEquals(it.read("trip/a"), "uploaded");
 });
+
+for (const hasMirror of [false, true]) {
+  Deno.test(`a restore undoes the swap of a folder ${hasMirror ? "with" : "without"} a mirror`, async () => {
+    await using it = await open();
+    if (hasMirror) await it.replication({}, "add", "home", `--to=${it.folder}-mirror`, "--keep=9d");
+    for (const text of ["good", "good"]) await it.must("PUT", "/home/site/a", text);
+    if (hasMirror) await untilCopied(it);
+    for (const name of "ab") it.put(`../stage/${name}`, "bad");
+    const at = await takeTime();
+    Deno.renameSync(`${it.folder}/site`, `${it.folder}/../old`);
+    Deno.renameSync(`${it.folder}/../stage`, `${it.folder}/site`);
+    await it.must("GET", "/home?list-type=2");
+    if (hasMirror) await untilCopied(it);
+    await it.restore("home", `--at=${at}`, ...hasMirror ? ["--delete"] : []);
+    assertEquals(it.read("site/a"), "good");
+    assertEquals(it.list().includes("site/b"), !hasMirror);
+  });
+}
 
 Deno.test("no client's write renames the owner's file", async () => {
   await using it = await open();
