@@ -55,7 +55,7 @@ export function describeLostAcls(files: Files, dataDir: string, ages?: Ages): st
     const record = stateFile<LostAcl>(files, dataDir, "lost_acls/BUCKET.json", bucket);
     const isRecent = nowMs - ageFrom(files.stat(record.path)?.mtimeMs ?? 0) < REPORTED_MS;
     const lost = isRecent ? record.find() : undefined;
-    if (lost === undefined) return [];
+    if (!lost) return [];
     const effect = lost.kind === "Samba"
       ? "because only root may set it. Samba then goes by the file's mode and POSIX ACL"
       : "because the server may not keep their group or set the ACL. They can get mode 600 instead";
