@@ -23,7 +23,8 @@ const BLOCK_PARTS = [
 const BLOCKS = [...BLOCK_PARTS, "cluster/blocks/node"];
 const ENGINES = [...BLOCKS, "cluster/peers", "cluster/postgres", "standalone"];
 const AUTH = [...COPIES, "api/protocol", "api/auth"];
-/** The only file and folder of the server that browser code may import. */
+/** The only files and folder of the server that browser code may import. */
+const MARKS = "base/marks.ts";
 const MEMBER_USERS = "api/access/member_users.ts";
 const ACTION_NAMES = "api/access/actions";
 const ACCESS = [...AUTH, "api/access", MEMBER_USERS, ACTION_NAMES];
@@ -219,6 +220,8 @@ function findViolation(file: string, specifier: string): string | undefined {
   if (imported === LOOKUPS && !LOOKUP_LAYERS.includes(from)) {
     return `${from} must not use look; call base/disk/disk_queries.ts, or a method of the engine`;
   }
+  if (importer === MARKS) return `${MARKS} must import nothing, because browser code uses it`;
+  if (from === "console/app" && imported === MARKS) return undefined;
   const to = findLayer(imported);
   if (to === from) return findOrderViolation(importer, imported);
   if (to !== undefined && ALLOWED_IMPORTS[from]?.includes(to)) return undefined;

@@ -24,7 +24,11 @@ export function yieldsToBucket(state: ServerState, rawPath: string): boolean {
 export function useJsonErrors({ raw, progress }: Exchange): void {
   progress.replyToError = (error) => {
     const init = { status: statusOf(error), headers: headersOf(error) };
-    return jsonReply(raw, { error: errorMessage(error), code: error.code }, init);
+    return jsonReply(
+      raw,
+      { error: errorMessage(error), code: error.code, marks: error.marks },
+      init,
+    );
   };
 }
 

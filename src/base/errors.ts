@@ -4,12 +4,14 @@
  */
 
 import type { ERRORS } from "./error_codes.ts";
+import { compose, type Marked, type Phrase } from "./marks.ts";
 
 export type S3ErrorCode = keyof typeof ERRORS;
 
 export interface S3ErrorOptions {
   /** A message that replaces the code's default. It must never contain a secret. */
   readonly message?: string;
+  readonly marks?: Marked["marks"];
   /** Additional XML elements of the error, such as `{ Condition: "If-None-Match" }`. */
   readonly details?: Readonly<Record<string, string>>;
   /** Additional response headers, such as `{ allow: "GET" }`. */
@@ -23,6 +25,7 @@ export interface S3ErrorOptions {
 
 export class S3Error extends Error {
   readonly code: S3ErrorCode;
+  declare readonly marks?: Marked["marks"];
   readonly details: Readonly<Record<string, string>>;
   readonly headers: Readonly<Record<string, string>>;
   readonly deleteMarker: S3ErrorOptions["deleteMarker"];
@@ -35,6 +38,7 @@ export class S3Error extends Error {
     );
     this.name = "S3Error";
     this.code = code;
+    if (options.marks !== undefined) this.marks = options.marks;
     this.details = options.details ?? {};
     this.headers = options.headers ?? {};
     this.deleteMarker = options.deleteMarker;
@@ -43,20 +47,20 @@ export class S3Error extends Error {
 }
 
 /** Returns InvalidArgument. `value` is sent to the client, so omit it if it may be a secret. */
-export function invalidArgument(message: string, name?: string, value?: string): S3Error {
+export function invalidArgument(message: Phrase, name?: string, value?: string): S3Error {
   const details = {
     ...(name !== undefined && { ArgumentName: name }),
     ...(value !== undefined && { ArgumentValue: value }),
   };
-  return new S3Error("InvalidArgument", { message, details });
+  return new S3Error("InvalidArgument", { ...compose(message), details });
 }
 
-export function invalidRequest(message: string): S3Error {
-  return new S3Error("InvalidRequest", { message });
+export function invalidRequest(message: Phrase): S3Error {
+  return new S3Error("InvalidRequest", compose(message));
 }
 
-export function accessDenied(message: string): S3Error {
-  return new S3Error("AccessDenied", { message });
+export function accessDenied(message: Phrase): S3Error {
+  return new S3Error("AccessDenied", compose(message));
 }
 
 export function notImplemented(message: string, details: S3Error["details"] = {}): S3Error {

@@ -4,6 +4,7 @@
  */
 
 import { LIMITS } from "../base/limits.ts";
+import { compose, type Marked, type Phrase } from "../base/marks.ts";
 import { oneLine } from "../base/one_line.ts";
 import { markPublic } from "../base/public_reasons.ts";
 import { count } from "../base/quantities.ts";
@@ -22,6 +23,8 @@ export interface AccountItem {
   /** The item's name, such as `bucket/key`. */
   readonly subject: string;
   readonly reason: string;
+  /** The marks of `reason`. */
+  readonly marks?: Marked["marks"];
 }
 
 export type AccountCounts = Readonly<Record<Outcome, number>>;
@@ -52,9 +55,10 @@ export class Account {
   }
 
   /** With `isPublic`, users other than the administrator may read the reason. */
-  add(outcome: AccountItem["outcome"], subject: string, reason: string, isPublic = false): void {
+  add(outcome: AccountItem["outcome"], subject: string, cause: Phrase, isPublic = false): void {
     const number = ++this.#counts[outcome];
-    const item = { outcome, subject, reason };
+    const item = { outcome, subject, ...toReason(cause) };
+    const { reason } = item;
     if (number <= LIMITS.checkProblemsMax) this.#items.push(isPublic ? markPublic(item) : item);
     if (outcome !== "notVerified") {
       this.#print(oneLine(`${subject}: ${reason}`));
@@ -85,6 +89,12 @@ export class Account {
   toJSON(): AccountReport {
     return { ...this.#counts, items: [...this.#items] };
   }
+}
+
+/** Returns the fields in which an item carries a phrase. */
+export function toReason(phrase: Phrase): Pick<AccountItem, "reason" | "marks"> {
+  const { message: reason, ...marks } = compose(phrase);
+  return { reason, ...marks };
 }
 
 export function describeCounts(counts: AccountCounts, style = EXACT_STYLE): string {

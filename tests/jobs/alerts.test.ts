@@ -111,6 +111,7 @@ Deno.test("an alert gives commands their own lines, and names every problem", as
   const lost = (subject) => ({
     ...problem("files are gone", subject),
     actions,
+    marks: [{ kind: "time", text: time }],
   });
   assertEquals(await world.pass(2, { own: [lost("first")] }), [
     `zs3 on nas: needs attention\n${summary("files are gone")}\n  Kept.\n` +

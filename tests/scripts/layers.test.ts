@@ -29,6 +29,13 @@ Deno.test("browser code may import member_users.ts, which imports nothing", () =
   assertEquals(mayImport(shared, "base/errors.ts"), false);
 });
 
+Deno.test("browser code may import marks.ts, which imports nothing", () => {
+  const count = (file: string) =>
+    countViolations("console/app/main.tsx", `import { value } from "../../base/${file}";`);
+  assertEquals(["marks.ts", "errors.ts"].map(count), [0, 1]);
+  assertEquals(mayImport("base/marks.ts", "base/errors.ts"), false);
+});
+
 Deno.test("server code may not import types from a layer above it", () => {
   const code = 'import type { Status } from "../api/admin/status.ts"; Deno.cwd();';
   assertEquals(countViolations("store/store.ts", code), 1);

@@ -3,6 +3,8 @@
  * A figure that is unknown is null, never 0.
  */
 
+import type { Marked } from "../../base/marks.ts";
+
 /** `?bucket=NAME` selects one cache. If that cache does not exist, the error is NoSuchBucket. */
 export const CACHE_STATS_PATH = "/_zs3/cache-stats";
 
@@ -11,6 +13,8 @@ export interface CacheStatsReport {
   readonly since: string;
   /** Complete sentences that say since when the figures are counted, and on which nodes. */
   readonly scope: string;
+  /** The marks of `scope`. */
+  readonly marks?: Marked["marks"];
   /** The number of cluster nodes, and of those whose figures are included. Absent on one server. */
   readonly nodes?: { readonly total: number; readonly counted: number };
   readonly caches: readonly CacheStats[];

@@ -9,6 +9,7 @@ import {
 import { describeFallbacks, describeLock } from "../../copies/remote/capabilities.ts";
 import { parseAnswer } from "../../base/answer.ts";
 import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
+import { compose, markCommand } from "../../base/marks.ts";
 import { listDeleted, verifyDeleted } from "../../copies/replication/verify/verify_deleted.ts";
 import { isUnreachable } from "../../copies/replication/targets/check.ts";
 import { omitPlainFailures } from "../../copies/replication/sync/plain_failures.ts";
@@ -134,7 +135,9 @@ export async function expire(request: AdminRequest): Promise<unknown> {
     : ownTargets(await targets.list(bucket));
   const chosen = all.filter((it) => it.keepMs !== undefined && it.id === idOfName(id ?? it.id));
   if (chosen.length === 0) {
-    throw invalidArgument("No such target keeps a past. See zs3 replication status.");
+    throw invalidArgument(
+      compose("No such target keeps a past. See ", markCommand("zs3 replication status"), "."),
+    );
   }
   const switched = chosen.filter((it) => !it.expiresRemovals);
   for (const { id } of switched) {
@@ -293,7 +296,13 @@ async function listEncrypted(request: AdminRequest): Promise<EncryptedCopy[]> {
   const chosen = all.filter(({ server }) => server.id === idOfName(id ?? server.id))
     .filter(({ key, isFormer }) => key !== undefined || !isFormer);
   if (chosen.length > 0) return chosen;
-  throw invalidArgument("The server has no such encrypted copy. See zs3 replication list.");
+  throw invalidArgument(
+    compose(
+      "The server has no such encrypted copy. See ",
+      markCommand("zs3 replication list"),
+      ".",
+    ),
+  );
 }
 
 function parseRecoveryKey(fields: Fields): string | undefined {

@@ -29,6 +29,7 @@ import {
 } from "../../store/rules/replication_targets.ts";
 import { mayExcludeFromVersioning } from "../../store/rules/versioning_exclusions.ts";
 import { parseAnswer } from "../../base/answer.ts";
+import { compose, type Marked } from "../../base/marks.ts";
 import { Store } from "../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import { type AdminRequest, readCommandBody, requireAdmin } from "../admin/admin_request.ts";
@@ -64,6 +65,8 @@ export type PlannedAction =
 export interface Consequences {
   /** The sentences for the user. */
   readonly effects: readonly string[];
+  /** The marks of all `effects`. */
+  readonly marks?: Marked["marks"];
   /** The digest of the effects, for the header `x-zs3-approval`. */
   readonly approval: string;
   /** The time of the newest version that the effects count. */
@@ -180,9 +183,9 @@ async function previewAcceptance(
   requireAdmin(admin);
   const refuse = (reason: string) => invalidArgument(`only ${reason}.`);
   const answer = { ...parseAnswer(name, fields.string("only"), refuse), bucket: name };
-  const effects = await (await requireReplication(services)).previewAccept(answer);
-  if (effects.length === 0) throw invalidArgument(`${name} has no unanswered change any more.`);
-  return { effects };
+  const ended = await (await requireReplication(services)).previewAccept(answer);
+  if (ended.length === 0) throw invalidArgument(`${name} has no unanswered change any more.`);
+  return { effects: ended.map(({ message }) => message), marks: compose(...ended).marks };
 }
 
 /** Warns if a cache holds files that no build can make again. Other caches are not counted. */

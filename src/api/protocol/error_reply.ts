@@ -103,6 +103,7 @@ export function errorDocument(error: S3Error, request: FailedRequest): Xml {
     "Error",
     { Code: error.code, Message: errorMessage(error) },
     { ...own, ...error.details },
+    { Command: error.marks?.flatMap(({ kind, text }) => kind === "command" ? text : []) },
     { Resource: request.resource, RequestId: request.id },
   );
 }

@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { ReportStyle } from "../../base/report_style.ts";
-import { verdictLines, withLocalTimes } from "../problem_lines.ts";
+import { formatLocal, verdictLines } from "../problem_lines.ts";
 import { shell } from "../../base/shell.ts";
 import type { Omission } from "../../store/folder_tree.ts";
 import { alignColumns } from "../../base/one_line.ts";
@@ -16,6 +16,8 @@ import type { KeptPast } from "../../copies/replication/setup/removed_past.ts";
 import type { PastReport } from "../../copies/replication/sync/past_report.ts";
 import { describeLock } from "../../copies/remote/capabilities.ts";
 import { followsRemovals } from "../../store/rules/replication_targets.ts";
+
+type FormatTime = (time: string) => string;
 
 /** The number of buckets that one line names. `zs3 status --json` names all. */
 const NAMED_MAX = 50;
@@ -59,16 +61,14 @@ export function statusLines(overview: ReplicationOverview, style?: ReportStyle):
     describeCheck(target),
   ]);
   const warnings = sharedDiskLines(targets);
+  const formatTime = style?.isBrief ? formatLocal : String;
   const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
   return [
     ...alignColumns([[...heading, "last check"], ...rows]),
-    ...[
-      ...serverTargets.map((server) => describeServerTarget(server, style)),
-      ...uncopiedLines(bucketsWithoutTarget, style),
-      ...pastLines(targets, serverTargets, style),
-
-      ...searchLines(targets),
-    ].map((line) => style?.isBrief ? withLocalTimes(line, "minute") : line),
+    ...serverTargets.map((server) => describeServerTarget(server, formatTime, style)),
+    ...uncopiedLines(bucketsWithoutTarget, style),
+    ...pastLines(targets, serverTargets, formatTime, style),
+    ...searchLines(targets, formatTime),
     ...checkLines(overview),
     ...Array.from(notes, (note) => `last restore drill: ${note}`),
     ...warnings,
@@ -95,11 +95,15 @@ export function nameCopy(source: string, url: string, style?: ReportStyle): stri
   return style?.isBrief ? `the copy of ${source} in ${url}` : `replication of ${source} to ${url}`;
 }
 
-export function describeServerTarget(server: ServerTargetReport, style?: ReportStyle): string {
+export function describeServerTarget(
+  server: ServerTargetReport,
+  formatTime: FormatTime,
+  style?: ReportStyle,
+): string {
   const { url, state, buckets, savedAt } = server;
   return `${nameCopy("the server", url, style)}: ${state}, ${count(buckets, "bucket")}, ` +
-    (savedAt === null ? "" : `users and settings last copied at ${savedAt}, `) +
-    `last check: ${describeCheck(server)}`;
+    (savedAt === null ? "" : `users and settings last copied at ${formatTime(savedAt)}, `) +
+    `last check: ${describeCheck(server, formatTime)}`;
 }
 
 export function describeKeep(keepMs: number | undefined): string {
@@ -166,6 +170,7 @@ function describeEarlier({ objects, bytes }: Pick<PastReport, "objects" | "bytes
 export function pastLines(
   targets: readonly TargetReport[],
   servers: readonly ServerTargetReport[],
+  formatTime: FormatTime,
   style?: ReportStyle,
 ): string[] {
   const describeSize = (past: PastReport): string =>
@@ -180,7 +185,9 @@ export function pastLines(
     const name = `the copy of ${"bucket" in copy ? copy.bucket : "the server"} in ${url}`;
     const left = past?.bytes ? `, but still has ${describeSize(past)}` : "";
     if (!keepMs || past === undefined) return [`${name} ${NO_PAST}${left}`, ...lock];
-    const reach = past.reachesBackTo === null ? "" : `, and reaches back to ${past.reachesBackTo}`;
+    const reach = past.reachesBackTo === null
+      ? ""
+      : `, and reaches back to ${formatTime(past.reachesBackTo)}`;
     const { storedBytes, removedBytes, deletedBuckets = [], otherBytes = 0 } = past;
     const keptBytes = deletedBuckets.reduce((sum, { bytes }) => sum + bytes, removedBytes);
     const scope = "bucket" in copy ? copy.bucket : "--all";
@@ -207,9 +214,10 @@ export function isNotable({ serverTargetId, backlog, failedObjects }: TargetRepo
 }
 
 /** Returns one line for each bucket whose changed files are found late. */
-export function searchLines(targets: readonly TargetReport[]): string[] {
+export function searchLines(targets: readonly TargetReport[], formatTime: FormatTime): string[] {
   const notes = new Map(targets.flatMap(({ bucket, searchNote, currentAsOf }) => {
-    const asOf = currentAsOf && `current as of ${currentAsOf}, when its files were last searched`;
+    const asOf = currentAsOf &&
+      `current as of ${formatTime(currentAsOf)}, when its files were last searched`;
     const note = [asOf, searchNote].filter(Boolean).join("; ");
     return note ? [[bucket, note]] : [];
   }));

@@ -91,7 +91,7 @@ async function cancel(
   });
   if (config.check.isJson) print(JSON.stringify({ jobs }));
   else if (jobs.length === 0) print(oneLine(`there is no restore of ${bucket}/${path} to cancel`));
-  else for (const job of jobs) print(describeRestore(job));
+  else for (const job of jobs) print(describeRestore(job).message);
   return jobs.length > 0 && jobs.every(({ state }) => state !== "running") ? 0 : 1;
 }
 

@@ -28,6 +28,7 @@ import {
 } from "./plan/task.ts";
 import { allSettled, pollIfDue } from "../../base/async/concurrency.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
+import { joinPhrases, type Phrase } from "../../base/marks.ts";
 import type { ImportTotals } from "../import/import_report.ts";
 
 export interface RestoreOptions {
@@ -190,7 +191,9 @@ export class Restore {
         if (!isUnreadable) break;
       }
     }
-    if (problem) this.account.add(problem.outcome, subject, problem.reason, isPublic(problem));
+    if (!problem) return;
+    const { outcome, reason: message, marks } = problem;
+    this.account.add(outcome, subject, { message, marks }, isPublic(problem));
   }
 
   async #settle(
@@ -205,7 +208,7 @@ export class Restore {
     const step = planPlace(wanted, place, task.policy);
     const isApplied = "saves" in step && !this.#options.isDryRun;
     const unset = isApplied && await place.apply?.(step, body, check);
-    const doubts = [step.doubt];
+    const doubts: (Phrase | undefined)[] = [step.doubt];
     if (step.action === "keep") this.totals.newer++;
     else doubts.push(wanted.doubt, place.doubt, unset || undefined, check?.doubt);
     if (wanted.kind === "object" && place.present === undefined && wanted.staleness) {
@@ -219,8 +222,8 @@ export class Restore {
     if (isFlattened && "saves" in step && step.action !== "update") doubts.push(FLATTENED);
     if (doubts.some(Boolean)) {
       // The planner's doubt is public, because the planner knows no names.
-      const reason = doubts.filter(Boolean).join("; ");
-      this.account.add("notVerified", subject, reason, reason === step.doubt);
+      const reason = joinPhrases(doubts);
+      this.account.add("notVerified", subject, reason, reason.message === step.doubt);
     } else if (isApplied || step.action === "unchanged") this.account.addVerified();
     this.isFound ||= wanted.kind === "object" || step.action === "remove";
     if (step.action === "remove") {

@@ -1,6 +1,7 @@
 /** The presets for a file or a folder: in place, and as plain files. */
 
 import { ScratchSet } from "../../base/disk/scratch_set.ts";
+import { compose, markCommand, type Marked } from "../../base/marks.ts";
 import { shell } from "../../base/shell.ts";
 import { NO_LINKS_RECORDED, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import type { Store } from "../../store/store.ts";
@@ -186,8 +187,9 @@ export function explainAlias(alias: string): string {
   return `it is now a directory, so the file is named ${alias} on disk`;
 }
 
-export function explainRemoved(name: string): string {
-  return shell`it was removed earlier, so it stays out: zs3 restore ${name} recovers it`;
+export function explainRemoved(name: string): Marked {
+  const command = markCommand(shell`zs3 restore ${name}`);
+  return compose("it was removed earlier, so it stays out: ", command, " recovers it");
 }
 
 async function isLost({ readers }: ListedKey): Promise<boolean> {

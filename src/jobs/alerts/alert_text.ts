@@ -1,7 +1,8 @@
 /** Formats problems as the plain text of an alert. */
 
+import { renderMarks } from "../../base/marks.ts";
 import { oneLine } from "../../base/one_line.ts";
-import { explainProblem, ISO_TIME, type Problem } from "../../base/problem.ts";
+import { explainProblem, type Problem } from "../../base/problem.ts";
 
 /** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
 export const MESSAGE_BYTES_MAX = 1_900;
@@ -10,7 +11,9 @@ const SUMMARY_LINES = 2;
 
 /** Returns the lines that announce a problem. Each command has a line of its own. */
 export function describeForAlert(problem: Problem): string {
-  const { title, message, safety, actions } = explainProblem(problem);
+  const { title, message, safety, actions, marks } = explainProblem(problem);
+  const sentence = (text: string, end: string): string =>
+    renderMarks({ message: text.replace(/\.$/, ""), marks }, { time: formatUtc }) + end;
   const steps = actions.flatMap(({ label, command }) =>
     command === undefined ? sentence(label, ".") : [sentence(label, ":"), command]
   );
@@ -39,7 +42,6 @@ function formatList(heading: string, texts: readonly string[]): string {
 }
 
 /** Shows times in UTC, as the heading does, because the reader's zone is unknown. */
-function sentence(text: string, end: string): string {
-  const shorten = (time: string): string => `${time.slice(0, 19).replace("T", " ")} UTC`;
-  return text.replace(ISO_TIME, shorten).replace(/\.$/, "") + end;
+function formatUtc(time: string): string {
+  return `${time.slice(0, 19).replace("T", " ")} UTC`;
 }

@@ -25,9 +25,9 @@ export function sendAlert(
   const inert = makeInert(message);
   const { read } = new TextEncoder().encodeInto(inert, new Uint8Array(MESSAGE_BYTES_MAX));
   const text = read < inert.length ? `${inert.slice(0, read)}… (see zs3 status)` : inert;
-  const problems = announced.map(explainProblem).map(({ message: _, remedy: _remedy, ...guide }) =>
-    guide
-  );
+  const problems = announced.map(explainProblem).map((
+    { message: _, remedy: _remedy, marks: _marks, ...guide },
+  ) => guide);
   const [first, ...others] = problems;
   const title = first && first.title + (others.length > 0 ? ` (and ${others.length} more)` : "");
   const headers = {

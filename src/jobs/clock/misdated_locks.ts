@@ -3,6 +3,7 @@
  */
 
 import { acceptCommand } from "../../base/answer.ts";
+import { compose, markTime } from "../../base/marks.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { allVersions } from "../../store/all_versions.ts";
@@ -50,9 +51,11 @@ export function describeLocks({ bucket, versions, key, untilMs }: MisdatedLocks)
   return {
     kind: "misdated-locks",
     subject: bucket,
-    message: `the retention of ${count(versions, "version")} in ${bucket} may have been set ` +
-      `under a wrong clock, such as that of ${JSON.stringify(key)}, until ` +
-      new Date(untilMs).toISOString(),
+    ...compose(
+      `the retention of ${count(versions, "version")} in ${bucket} may have been set ` +
+        `under a wrong clock, such as that of ${JSON.stringify(key)}, until `,
+      markTime(untilMs),
+    ),
     actions: advise(
       "Check these dates. They are right if a virtual machine was only paused for over a day",
       "If retentions end too early, extend them with PutObjectRetention",

@@ -1,5 +1,6 @@
 /** Describes the buckets that have a quota, for the status, the alerts and the metrics. */
 
+import { compose, markTime } from "../../base/marks.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
 import { shell } from "../../base/shell.ts";
@@ -94,8 +95,13 @@ function findDropProblem(report: QuotaReport): Problem | undefined {
   return {
     kind: "unsent-dropped",
     subject: bucket,
-    message: `${bucket} has dropped ${count(latest.objects, "unsent file")} of ` +
-      `${formatBytes(latest.bytes)}, written from ${latest.from} to ${latest.to}`,
+    ...compose(
+      `${bucket} has dropped ${count(latest.objects, "unsent file")} of ` +
+        `${formatBytes(latest.bytes)}, written from `,
+      markTime(latest.from),
+      " to ",
+      markTime(latest.to),
+    ),
     actions: advise({
       label: "This report ends a day after the last drop. Find out why the copy fell behind",
       command: shell`zs3 replication status ${bucket}`,

@@ -1,5 +1,6 @@
 /** Sums the figures of all nodes into the document at `/_zs3/cache-stats`. */
 
+import { compose, type Marked, markTime } from "../../base/marks.ts";
 import type {
   AccessKeyStats,
   CachePoint,
@@ -39,9 +40,11 @@ export function reportCaches(sources: ReportSources): CacheStatsReport {
   const lastMs = Math.max(...starts);
   const byBucket = Map.groupBy(snapshots.flatMap(({ caches }) => caches), ({ bucket }) => bucket);
   const counted = snapshots.length;
+  const scope = describeScope(formatTime(firstMs), formatTime(lastMs), counted, missing);
   return {
     since: formatTime(lastMs),
-    scope: describeScope(formatTime(firstMs), formatTime(lastMs), counted, missing),
+    scope: scope.message,
+    marks: scope.marks,
     ...(missing && { nodes: { total: counted + missing.length, counted } }),
     caches: caches.map((cache) => {
       const parts = byBucket.get(cache.name) ?? [];
@@ -113,17 +116,25 @@ function describeScope(
   last: string,
   counted: number,
   missing: readonly string[] | undefined,
-): string {
-  if (missing === undefined) return `Counted since the server started at ${last}.`;
+): Marked {
+  if (missing === undefined) {
+    return compose("Counted since the server started at ", markTime(last), ".");
+  }
   const nodes = missing.length > 0
     ? `${counted} of ${counted + missing.length} nodes`
     : counted === 1
     ? "the only node"
     : `all ${counted} nodes`;
-  const period = first === last ? `at ${last}` : `between ${first} and ${last}`;
-  const sentence = `Counted on ${nodes} since ${counted === 1 ? "it" : "they"} started ${period}.`;
+  const period = first === last
+    ? ["at ", markTime(last)]
+    : ["between ", markTime(first), " and ", markTime(last)];
+  const sentence = compose(
+    `Counted on ${nodes} since ${counted === 1 ? "it" : "they"} started `,
+    ...period,
+    ".",
+  );
   if (missing.length === 0) return sentence;
-  return `${sentence} The counts are too low, because ${missing.join(", ")} sent none.`;
+  return compose(sentence, ` The counts are too low, because ${missing.join(", ")} sent none.`);
 }
 
 function formatTime(timeMs: number): string {

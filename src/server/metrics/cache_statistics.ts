@@ -21,6 +21,7 @@ import {
 } from "./node_usage.ts";
 import type { UsageBatch } from "./usage_counter.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { compose, markCommand } from "../../base/marks.ts";
 import { exposeValues } from "./descriptions.ts";
 
 const LIST_MS_MAX = 1_500; // shorter than the timeout of a peer that asks for the counts
@@ -69,8 +70,12 @@ export class CacheStatistics {
     const { peers, timers } = this.#options;
     const [all, answers] = await Promise.all([this.#update(), peers?.ask(bucket)]);
     if (all === undefined) {
-      const message = "The buckets cannot be listed at the moment. See zs3 status.";
-      throw new S3Error("ServiceUnavailable", { message });
+      const refusal = compose(
+        "The buckets cannot be listed at the moment. See ",
+        markCommand("zs3 status"),
+        ".",
+      );
+      throw new S3Error("ServiceUnavailable", refusal);
     }
     const caches = all.filter(({ name }) => bucket === undefined || name === bucket);
     if (bucket !== undefined && caches.length === 0) {

@@ -7,6 +7,7 @@
 import type { RecentLine } from "../../api/admin/recent_log.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { RequestRecord } from "../../base/log.ts";
+import { compose, markTime } from "../../base/marks.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 import { HISTORY_INTERVAL_MS } from "./request_history.ts";
 
@@ -88,8 +89,11 @@ export class FailedRequests {
     return [{
       kind: "requests-failing",
       subject: "",
-      message: `requests have kept failing since ${new Date(endOf(first)).toISOString()}, most ` +
-        `recently ${request} with ${last.status} ${last.errorCode}: ${last.failure}`,
+      ...compose(
+        "requests have kept failing since ",
+        markTime(endOf(first)),
+        `, most recently ${request} with ${last.status} ${last.errorCode}: ${last.failure}`,
+      ),
       actions: advise(
         `Find the request ${last.requestId} in the server's log, and remove the cause`,
       ),

@@ -2,6 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { LIMITS } from "../../base/limits.ts";
+import { compose, markTime, type Phrase } from "../../base/marks.ts";
 import { formatDuration } from "../../base/quantities.ts";
 import { advise, type Problem } from "../../base/problem.ts";
 
@@ -37,23 +38,27 @@ export function findExpiryMs(chain: readonly Validity[]): number | undefined {
 export function listCertificateProblems(chain: readonly Validity[], nowMs: number): Problem[] {
   const renew = "Renew it, and then send SIGHUP or restart the server";
   return chain.flatMap(({ name, fromMs, untilMs }) => {
-    const problem = (kind: Problem["kind"], state: string, remedy = renew): Problem => ({
+    const problem = (kind: Problem["kind"], state: Phrase, remedy = renew): Problem => ({
       kind,
       subject: name,
-      message: `${name} ${state}`,
+      ...compose(`${name} `, state),
       actions: advise(remedy),
     });
     if (Number.isNaN(fromMs + untilMs)) {
       return problem("certificate-malformed", "is malformed, so its expiry is unknown");
     }
-    const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toISOString());
+    const until = markTime(untilMs);
     if (nowMs < fromMs) {
       const remedy = "Check this machine's clock";
-      return problem("certificate-early", `is not valid before ${from}`, remedy);
+      return problem(
+        "certificate-early",
+        compose("is not valid before ", markTime(fromMs)),
+        remedy,
+      );
     }
-    if (nowMs > untilMs) return problem("certificate-expired", `expired at ${until}`);
+    if (nowMs > untilMs) return problem("certificate-expired", compose("expired at ", until));
     if (untilMs - nowMs > LIMITS.certificateAlertMs) return [];
     const left = formatDuration(untilMs - nowMs);
-    return problem("certificate-expiring", `expires in ${left}, at ${until}`);
+    return problem("certificate-expiring", compose(`expires in ${left}, at `, until));
   });
 }

@@ -1,5 +1,6 @@
 /** Finds the last content of a file that the catalog knows to have been lost or removed by hand. */
 
+import { joinPhrases } from "../../base/marks.ts";
 import type { ListedState } from "../../copies/replication/past/copy_reader.ts";
 import type { ObjectOffer, Offer } from "../../copies/restore/plan/task.ts";
 import type { Source } from "../../copies/restore/sources/source.ts";
@@ -28,7 +29,7 @@ export function judgeOffer(
 ): ObjectOffer {
   if (storedBytesOf(offer.info).etag === etag) return { ...offer, staleness: undefined };
   if (offer.info.modifiedMs === modifiedMs) return offer;
-  return { ...offer, doubt: offer.doubt ? `${offer.doubt}; ${PREVIOUS}` : PREVIOUS };
+  return { ...offer, doubt: joinPhrases([offer.doubt, PREVIOUS]) };
 }
 
 /** Returns the states whose content a copy has, newest first, or none if it cannot be read. */

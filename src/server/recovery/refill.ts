@@ -3,6 +3,7 @@
  * that were removed by hand in its last hour of service.
  */
 
+import { compose, markCommand } from "../../base/marks.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { ObjectProblem } from "../../copies/import/source_content.ts";
@@ -93,9 +94,14 @@ export async function refill(
   await returnRemoved({ ...options, writer: served, restore, removals, folders, root });
   // These come last, because only the first items are printed, and lost changes matter more.
   for (const name of unexplained) restore.account.add("notVerified", name, explainRemoved(name));
-  const command = shell`run zs3 restore ${bucket}/KEY, or for all of them zs3 restore ${bucket}`;
-  for (const message of removed.describe(bucket, command)) {
-    await emit?.({ kind: "remark", message });
+  const { message: advice, marks } = compose(
+    "run ",
+    markCommand(shell`zs3 restore ${bucket}/KEY`),
+    ", or for all of them ",
+    markCommand(shell`zs3 restore ${bucket}`),
+  );
+  for (const message of removed.describe(bucket, advice)) {
+    await emit?.({ kind: "remark", message, marks });
   }
   return restore.report(sources.finish(restore.account, true));
 }

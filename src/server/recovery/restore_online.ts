@@ -101,8 +101,8 @@ export async function restoreOnline(
     throw refusal("Enable versioning first, so that the current versions are kept.");
   }
   if (isAdmin && request.atMs === undefined && !bucket.isMissing && !targetId) {
-    const message = suggestOtherCopy(copies, await server.replication.report(name));
-    if (message !== undefined) await emit({ kind: "remark", message });
+    const remark = suggestOtherCopy(copies, await server.replication.report(name));
+    if (remark !== undefined) await emit({ kind: "remark", ...remark });
   }
   const viewer = { store, bucket: name, access: options.access };
   // A restore in place reveals no content, so no policy limits that of the administrator.

@@ -2,6 +2,7 @@
 
 import { queryRoomBytes } from "../../base/disk/disk_queries.ts";
 import { KiB, LIMITS } from "../../base/limits.ts";
+import { compose, joinPhrases, markCommand } from "../../base/marks.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
 import { shell } from "../../base/shell.ts";
@@ -86,7 +87,7 @@ async function returnFiles(job: Refilled, links: ReadonlyMap<string, Link>): Pro
       const alias = await job.findAlias?.(key);
       const judged = judgeOffer(offer, file.modified, file.etag);
       const doubts = [judged.doubt, alias && explainAlias(alias)];
-      yield { ...judged, doubt: doubts.filter(Boolean).join("; ") || undefined };
+      yield { ...judged, doubt: doubts.some(Boolean) ? joinPhrases(doubts) : undefined };
     }
   }
   await restore.run(writer, plan(), (task) => [task]);
@@ -128,6 +129,9 @@ async function wasDeletedLater({ all }: Sources, { key, since }: RemovedFile): P
 }
 
 function noRoom(name: string): Offer {
-  const remedy = shell`if you need it, free some space and run zs3 restore ${name}`;
-  return { kind: "missing", outcome: "leftOut", reason: `${LATE}, and does not fit: ${remedy}` };
+  const remedy = compose(
+    `${LATE}, and does not fit: if you need it, free some space and run `,
+    markCommand(shell`zs3 restore ${name}`),
+  );
+  return { kind: "missing", outcome: "leftOut", reason: remedy.message, marks: remedy.marks };
 }

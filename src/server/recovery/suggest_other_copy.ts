@@ -3,6 +3,7 @@
  * That copy knows nothing of the files that were lost before its past begins.
  */
 
+import { compose, type Marked, markTime } from "../../base/marks.ts";
 import { shell } from "../../base/shell.ts";
 import type { TargetReport } from "../../copies/replication/sync/target_report.ts";
 import type { Copy } from "../../copies/restore/sources/source.ts";
@@ -11,7 +12,7 @@ import type { Copy } from "../../copies/restore/sources/source.ts";
 export function suggestOtherCopy(
   [nearest]: readonly Copy[],
   reports: readonly TargetReport[],
-): string | undefined {
+): Marked | undefined {
   const since = reports.find(({ url }) => url === nearest?.url)?.past?.reachesBackTo;
   if (!nearest || !since) return undefined;
   // Two copies with the same --keep expire at different hours, which is no reason for a remark.
@@ -19,6 +20,10 @@ export function suggestOtherCopy(
     past?.objects && past.reachesBackTo && past.reachesBackTo < since &&
     Date.now() - keepMs < Date.parse(since)
   );
-  return longer && `${nearest.url} reaches back only to ${since}. For files that were lost ` +
-      shell`earlier, add --from=${longer.url}`;
+  return longer &&
+    compose(
+      `${nearest.url} reaches back only to `,
+      markTime(since),
+      shell`. For files that were lost earlier, add --from=${longer.url}`,
+    );
 }

@@ -112,6 +112,8 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     assertNotMatch(await page.$eval(".problems", (it) => it.innerText), /TIME|\d\.\d{3}/);
     const commands = await page.$$eval(".problems textarea", (all) => all.map((it) => it.value));
     assert(commands.length === 3 && commands.every((it) => it.startsWith("zs3 ")), `${commands}`);
+    const port = `--port=${new URL(visit.program.url).port}`;
+    assert(commands.every((it) => it.endsWith(` ${port}`)), `${commands}`);
     const textOfDialog = () => page.$eval("dialog", (it) => it.innerText);
     for (const [count, title] of [[100, "was partly undone"], [2, "only accepting remains"]]) {
       await visit.press(`Undo ${count} changes…`);

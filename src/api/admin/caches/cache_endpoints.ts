@@ -1,6 +1,7 @@
 /** The endpoints that create, clear and remove caches, and manage artifact buckets. */
 
 import { invalidArgument } from "../../../base/errors.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import { shell } from "../../../base/shell.ts";
 import { measureBucket } from "../../../jobs/quotas/bucket_size.ts";
 import { findSpecialNameRule, isOperatorBucketName } from "../../../store/names.ts";
@@ -40,11 +41,12 @@ export async function create(view: OperatorView, request: AdminRequest): Promise
   const isOrdinary = !isCache((await services.store.findBucket(name))?.settings);
   if (folder !== undefined && isOrdinary && !spec.converts && !spec.mustBeNew) {
     await requireEmptyForCache(services.store, name);
-    throw invalidArgument(
+    throw invalidArgument(compose(
       `The bucket ${name} is the folder ${folder}, and a cache would evict the files that arrive ` +
-        "there. Choose another name, or accept their loss with " +
-        shell`\`zs3 cache create ${name} --size=SIZE --force\`.`,
-    );
+        "there. Choose another name, or accept their loss with `",
+      markCommand(shell`zs3 cache create ${name} --size=SIZE --force`),
+      "`.",
+    ));
   }
   const cache = await putCache(services, spec, caller && accessKeyIdOf(caller));
   const losesTokens = spec.rotates && view.caches.findDeclaration(name)?.hasSecrets;

@@ -2,6 +2,7 @@
 
 import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { compose, markCommand, type Phrase } from "../../../base/marks.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import type { BucketInfo, BucketSettings, ObjectStore } from "../../../store/object_store.ts";
@@ -76,9 +77,12 @@ export function requireEmptyForCache(store: ObjectStore, name: string): Promise<
     store,
     name,
     (content) =>
-      `The bucket ${name} is not a cache, and a cache would evict ${content}. ` +
-      "Choose another name, or accept their loss with " +
-      shell`\`zs3 cache create ${name} --size=SIZE --force\`.`,
+      compose(
+        `The bucket ${name} is not a cache, and a cache would evict ${content}. ` +
+          "Choose another name, or accept their loss with `",
+        markCommand(shell`zs3 cache create ${name} --size=SIZE --force`),
+        "`.",
+      ),
   );
 }
 
@@ -132,7 +136,7 @@ export async function createUnlessExists(
 async function requireEmpty(
   store: ObjectStore,
   name: string,
-  explain: (content: string) => string,
+  explain: (content: string) => Phrase,
 ): Promise<void> {
   const query = { prefix: "", delimiter: "", after: undefined, limit: LIMITS.listKeysMax };
   const versions = await store.listVersions(name, { ...query, skipsHashing: true });
@@ -146,5 +150,5 @@ async function requireEmpty(
   ].join(" and ");
   const folder = findServedPath(store, name);
   const files = folder === undefined ? "" : `, by deleting the files in ${folder}`;
-  throw new S3Error("BucketNotEmpty", { message: explain(content + files) });
+  throw new S3Error("BucketNotEmpty", compose(explain(content + files)));
 }

@@ -6,6 +6,7 @@
 
 import { invalidRequest } from "../../../base/errors.ts";
 import { MiB } from "../../../base/limits.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import { shell } from "../../../base/shell.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import { Store } from "../../../store/store.ts";
@@ -55,10 +56,10 @@ async function checkEviction(
     ? "confirm it in the console, or run this command, whose smallest size is 1M"
     : "run";
   const size = bytes < MiB ? "1M" : String(bytes);
-  throw invalidRequest(
-    `The quota was not changed. ${announcement.effects.join(" ")} To accept that, ${advice}: ` +
-      shell`zs3 cache create ${bucket} --size=${size} --force`,
-  );
+  throw invalidRequest(compose(
+    `The quota was not changed. ${announcement.effects.join(" ")} To accept that, ${advice}: `,
+    markCommand(shell`zs3 cache create ${bucket} --size=${size} --force`),
+  ));
 }
 
 /** Throws MalformedXML. */

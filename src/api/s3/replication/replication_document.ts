@@ -4,6 +4,7 @@
  */
 
 import { invalidArgument, notImplemented } from "../../../base/errors.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import { parseTargetUrl } from "../../../copies/remote/target_url.ts";
 import type {
   ReplicationRule,
@@ -40,8 +41,12 @@ export function resolveDestination(
   );
   if (target !== undefined && other === undefined) return target;
   const message = target === undefined
-    ? `The destination ${arn} is not a target of this bucket. An administrator must first add ` +
-      "its address and credentials with `zs3 replication add` or `mc replicate add`."
+    ? compose(
+      `The destination ${arn} is not a target of this bucket. An administrator must first add ` +
+        "its address and credentials with `",
+      markCommand("zs3 replication add"),
+      "` or `mc replicate add`.",
+    )
     : `The destination ${arn} matches several targets. Use an ARN such as ${arnOf(target)}.`;
   throw invalidArgument(message);
 }

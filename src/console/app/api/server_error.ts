@@ -1,6 +1,7 @@
 /** Converts failed requests into errors with actionable messages. */
 
-import { withPortInText } from "../parts/with_port.ts";
+import type { Marked } from "../../../base/marks.ts";
+import { localize } from "../parts/localize.ts";
 import { SERVER } from "./server.ts";
 import { parseXml, textOf } from "./xml.ts";
 
@@ -9,11 +10,13 @@ export class ServerError extends Error {
   readonly code: string;
   /** The status of an admin endpoint's error, which `hasCode` matches too. */
   readonly status: string | undefined;
+  readonly marks: Marked["marks"];
 
-  constructor(code: string, message: string, status?: string) {
+  constructor(code: string, message: string, status?: string, marks?: Marked["marks"]) {
     super(message);
     this.code = code;
     this.status = status;
+    this.marks = marks;
   }
 }
 
@@ -54,16 +57,23 @@ export function errorOf(text: string, status: number): ServerError {
   const fallback = `The server returned status ${status}.`;
   try {
     if (!text.startsWith("<")) {
-      const { code = String(status), error = "" } = JSON.parse(text);
+      const { code = String(status), error = "", marks } = JSON.parse(text);
       // NoSuchKey also stands for an unknown endpoint, which the advice would misdescribe. An
       // endpoint's message about a bucket names the obstacle, which the advice would hide.
       const message = /^(?:NoSuchKey$|Bucket)/.test(code) ? error : advise(code, error);
-      return new ServerError(code, message || fallback, String(status));
+      return new ServerError(code, message || fallback, String(status), marks);
     }
     const document = parseXml(text);
     const root = document.getElementsByTagName("Error")[0] ?? document;
     const code = textOf(root, "Code");
-    return new ServerError(code, advise(code, textOf(root, "Message")) || fallback);
+    const commands = Array.from(root.getElementsByTagName("Command"), (it) => it.textContent ?? "");
+    const message = advise(code, textOf(root, "Message")) || fallback;
+    return new ServerError(
+      code,
+      message,
+      undefined,
+      commands.map((text) => ({ kind: "command", text })),
+    );
   } catch {
     return new ServerError(String(status), fallback);
   }
@@ -77,7 +87,7 @@ function advise(code: string, sent: string): string {
 
 /** Returns an error's message, with this server's port in the commands that it advises. */
 export function messageOf(error: unknown): string {
-  return withPortInText(error instanceof Error ? error.message : String(error), SERVER.port);
+  return error instanceof Error ? localize(error) : String(error);
 }
 
 /** Returns whether `error` is a ServerError with one of the given codes. */

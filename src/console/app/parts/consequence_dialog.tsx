@@ -1,8 +1,8 @@
 /** Shows what the server says that an action will do, and acts only while that is still true. */
 
 import { type Consequences, type PlannedAction, readConsequences } from "../api/in_force.ts";
-import { localize } from "../pages/status/shown_problems.ts";
 import { Dialog, type DialogProps } from "./dialog.tsx";
+import { localize } from "./localize.ts";
 import { Fault, Loading, Warnings } from "./states.tsx";
 import { useShown } from "./use_shown.ts";
 
@@ -22,13 +22,15 @@ export function ConsequenceDialog({ planned, onConfirm, children, ...dialog }: C
     >
       {state === undefined && error === undefined && <Loading />}
       <Fault error={error} />
-      <Warnings texts={state?.effects.map(localize)} />
+      <Warnings
+        texts={state?.effects.map((message) => localize({ message, marks: state.marks }))}
+      />
       {error === undefined && children}
     </Dialog>
   );
 }
 
 /** Omits the sentences, because the approval already covers the parts that must not change. */
-function withoutEffects({ effects: _, ...rest }: Consequences): unknown {
+function withoutEffects({ effects: _, marks: _marks, ...rest }: Consequences): unknown {
   return rest;
 }

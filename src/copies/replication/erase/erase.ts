@@ -3,6 +3,7 @@
 import { invalidRequest } from "../../../base/errors.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import { count } from "../../../base/quantities.ts";
 import { allVersions, infoOf } from "../../../store/all_versions.ts";
 import { requireBucket } from "../../../store/find_object.ts";
@@ -79,7 +80,13 @@ export async function eraseFromCopies(
   }
   const place = { bucket, path: request.path };
   if ((await context.listRestores()).some((it) => it.state === "running" && overlaps(it, place))) {
-    throw invalidRequest("A restore of these files is running. zs3 status shows its progress.");
+    throw invalidRequest(
+      compose(
+        "A restore of these files is running. ",
+        markCommand("zs3 status"),
+        " shows its progress.",
+      ),
+    );
   }
   // The listing also queues the changes by hand that no search has found yet.
   const content = await describeContent(context, request.path, isGone);

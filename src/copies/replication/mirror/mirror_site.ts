@@ -5,6 +5,7 @@ import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
 import { queryDevice } from "../../../base/disk/disk_queries.ts";
 import { invalidArgument, S3Error } from "../../../base/errors.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import type { Problem } from "../../../base/problem.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
@@ -72,10 +73,13 @@ export class MirrorSite implements ServerSite {
       throw invalidArgument("The target must be an http or https URL if it has credentials.");
     }
     if (!await disk.directory.isRequested()) {
-      const message = "A directory can be added only in the setting replicate, or by running " +
-        "zs3 replication add on the server's machine. The server's user must be able to write " +
-        "to it, so create the directory with that user as its owner.";
-      throw new S3Error("AccessDenied", { message });
+      const refusal = compose(
+        "A directory can be added only in the setting replicate, or by running ",
+        markCommand("zs3 replication add"),
+        " on the server's machine. The server's user must be able to write " +
+          "to it, so create the directory with that user as its owner.",
+      );
+      throw new S3Error("AccessDenied", refusal);
     }
     // A server that has just started must learn which mirrors it has.
     await this.#context.onChange();

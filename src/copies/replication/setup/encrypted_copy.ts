@@ -1,6 +1,7 @@
 /** Chooses the recovery key of a server-wide target, and checks a typed one. */
 
 import { invalidArgument } from "../../../base/errors.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import { isDirectory } from "../../../store/rules/replication_targets.ts";
 import { generateRecoveryKey, keyIdOf } from "../../remote/seal/recovery_key.ts";
 import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
@@ -71,5 +72,11 @@ export async function isKeyOfCopy(
   using root = await new SiteClients(server.url, cipher).open(server);
   const ids = await listKeyIds(root);
   if (ids.length > 0) return ids.includes(keyIdOf(key));
-  throw invalidArgument(`${server.url} holds no encrypted copy yet. See zs3 replication status.`);
+  throw invalidArgument(
+    compose(
+      `${server.url} holds no encrypted copy yet. See `,
+      markCommand("zs3 replication status"),
+      ".",
+    ),
+  );
 }

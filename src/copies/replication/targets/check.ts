@@ -84,11 +84,14 @@ export function combineChecks(
 /** Describes a copy's last check in a few words, without its reason. */
 export function describeCheck(
   { lastCheck, hasFailedDrill }: { lastCheck?: CheckReport | null; hasFailedDrill?: boolean },
+  formatTime: (time: string) => string = String,
 ): string {
   if (!lastCheck) return hasFailedDrill ? "failed" : "none yet";
   const { kind, result, at } = lastCheck;
   const ageMs = Date.now() - Date.parse(at);
-  const time = ageMs < -60_000 ? `at ${at}` : `${formatDuration(Math.max(0, ageMs))} ago`;
+  const time = ageMs < -60_000
+    ? `at ${formatTime(at)}`
+    : `${formatDuration(Math.max(0, ageMs))} ago`;
   const extent = result === "passed" ? ` (${EXTENTS[kind]})` : "";
   const earlier = hasFailedDrill && result !== "failed" ? ", but an earlier failure stands" : "";
   return `${WORDS[result]} ${time}${extent}${earlier}`;

@@ -1,6 +1,7 @@
 /** Tells the operator how to answer a hold: by undoing each burst of changes, or by accepting. */
 
 import { acceptCommand, type AnswerKind } from "../../../base/answer.ts";
+import { type Mark, markTime } from "../../../base/marks.ts";
 import { type Action, describeActions, type Problem } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
@@ -23,7 +24,7 @@ export interface DamagedPeriod extends Span {
 }
 
 /** A problem in the record of holds. Releases before 1.0.0-rc.3 stored no `actions`. */
-export interface StoredProblem extends Pick<Problem, "kind" | "subject" | "message"> {
+export interface StoredProblem extends Pick<Problem, "kind" | "subject" | "message" | "marks"> {
   readonly remedy: string;
   readonly actions?: readonly Action[];
 }
@@ -48,6 +49,13 @@ const NO_PAST = "No copy keeps a past of this bucket, so the earlier content may
 
 /** Matches a stored remedy that ends with a command without quotes or parentheses. */
 const FINAL_COMMAND = /^(.* run): (zs3(?: [\w./:=-]*\w)+)$/;
+
+/** Returns the marks of a hold's message and guide. Releases up to 1.0.0-rc.4 stored none. */
+export function listMarks({ problem, bursts = [] }: GuidedHold): Mark[] {
+  const times = bursts.flatMap(({ undoMs }) => markTime(undoMs).marks ?? []);
+  const stored = problem.marks?.filter((it) => !times.some(({ text }) => text === it.text));
+  return [...stored ?? [], ...times];
+}
 
 /** Adds `remedy`, which the record's format requires. */
 export function storedProblem(problem: Problem): StoredProblem {

@@ -7,6 +7,7 @@ import { type Answer, isAnswered } from "../../../base/answer.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { isDiskFull } from "../../../base/disk/files.ts";
+import type { Marked } from "../../../base/marks.ts";
 import type { Problem } from "../../../base/problem.ts";
 import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
@@ -26,6 +27,7 @@ import {
   type DamagedPeriod,
   guideHold,
   listAction,
+  listMarks,
   type StoredProblem,
   storedProblem,
 } from "./hold_guide.ts";
@@ -269,8 +271,11 @@ export class Holds {
   }
 
   /** Returns the messages of the holds that `accept` would remove. */
-  listMessages(answer: Answer): string[] {
-    return this.#listAnswered(answer).map((hold) => messageOf(hold));
+  listMessages(answer: Answer): Marked[] {
+    return this.#listAnswered(answer).map((hold) => ({
+      message: messageOf(hold),
+      marks: listMarks(hold),
+    }));
   }
 
   /**
@@ -281,7 +286,7 @@ export class Holds {
     await this.update();
     let ended: Hold[] = [];
     await this.#change((old) => {
-      check?.(this.listMessages(answer));
+      check?.(this.#listAnswered(answer).map(messageOf));
       ended = this.#listAnswered(answer);
       const accepted = new Map(old.accepted);
       for (const hold of ended) accepted.set(answerIdOf(hold), hold.untilMs ?? this.clock.nowMs);
@@ -415,7 +420,8 @@ function describeHold(
   const earlier = siblings.indexOf(hold);
   if (earlier > 0) subject += earlier === 1 ? " again" : ` again ${earlier}`;
   const described = { ...hold, problem: { ...problem, message: messageOf(hold) } };
-  return { kind: problem.kind, subject, ...guideHold(described, siblings, damaged) };
+  const guide = guideHold(described, siblings, damaged);
+  return { kind: problem.kind, subject, ...guide, marks: listMarks(hold) };
 }
 
 function answerIdOf(hold: Hold): string {

@@ -1,6 +1,7 @@
 /** Decides when the overwritten and deleted objects are an unusually large share of a bucket. */
 
 import { pollIfDue } from "../../../base/async/concurrency.ts";
+import { compose, markTime } from "../../../base/marks.ts";
 import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
@@ -132,8 +133,11 @@ export function findMassChange(bucket: string, counts: ChangeCounts): Hold | und
   const problem = storedProblem({
     kind: "mass-change",
     subject: bucket,
-    message: `${count(start.objects, "object")} in ${bucket} were overwritten or deleted since ` +
-      `${timeOf(start)}, which is an unusually large share`,
+    ...compose(
+      `${count(start.objects, "object")} in ${bucket} were overwritten or deleted since `,
+      markTime(start.undoMs),
+      ", which is an unusually large share",
+    ),
     actions: [chooseTimeAction(bucket)],
   });
   const bursts = offered.filter(({ objects }) => objects > 0).map((
@@ -163,10 +167,6 @@ function chooseOffers(moments: readonly Period[], start: Period): Period[] {
   return [...new Set([start, ...largest])].slice(0, OFFERED_MAX).sort((a, b) =>
     a.sinceMs - b.sinceMs
   );
-}
-
-function timeOf({ undoMs }: Period): string {
-  return new Date(undoMs).toISOString();
 }
 
 /**

@@ -6,6 +6,7 @@
 import { acceptCommand } from "../../../base/answer.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { Log } from "../../../base/log.ts";
+import { compose, type Marked, markTime } from "../../../base/marks.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
@@ -75,7 +76,9 @@ export async function resumeChanges(
   for (const change of changes) {
     const { bucket, undone } = change;
     if (undone === undefined) {
-      print(`warning: ${describe(change)}. To undo it, restore with an --at before it began`);
+      print(
+        `warning: ${describe(change).message}. To undo it, restore with an --at before it began`,
+      );
     } else if (!damaged.has(bucket)) {
       // This line advises accepting, which ends all mass changes of the bucket.
       print(describeUndone(bucket, undone));
@@ -126,7 +129,7 @@ function holdOf(change: SavedChange): Hold {
   const problem = {
     kind: "mass-change",
     subject: bucket,
-    message: describe(change),
+    ...describe(change),
     actions: [chooseTimeAction(bucket)],
   } as const;
   const hold = { sinceMs, problem: storedProblem(problem) };
@@ -148,7 +151,10 @@ function describeUndone(
 }
 
 /** Subtracts a millisecond, so that `--at` with the printed time precedes a change through S3. */
-function describe({ bucket, sinceMs }: SavedChange): string {
-  return `an unusually large share of ${bucket} was overwritten or deleted on the original ` +
-    `server, which noticed it at ${new Date(sinceMs - 1).toISOString()}`;
+function describe({ bucket, sinceMs }: SavedChange): Marked {
+  return compose(
+    `an unusually large share of ${bucket} was overwritten or deleted on the original ` +
+      "server, which noticed it at ",
+    markTime(sinceMs - 1),
+  );
 }

@@ -5,6 +5,7 @@ import { type Bandwidth, bandwidthOf } from "../../../base/bandwidth.ts";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { compose, markCommand } from "../../../base/marks.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { updateBucket } from "../../../store/rules/changes.ts";
 import {
@@ -318,8 +319,12 @@ function requireWithinLimits(targets: Targets): void {
 }
 
 function serverWideError({ url }: ReplicationTarget): S3Error {
-  const message = `The target ${url} belongs to a target for all buckets. To stop copying this ` +
-    "bucket, run zs3 replication add --all again with --exclude.";
+  const message = compose(
+    `The target ${url} belongs to a target for all buckets. To stop copying this ` +
+      "bucket, run ",
+    markCommand("zs3 replication add --all"),
+    " again with --exclude.",
+  );
   return invalidRequest(message);
 }
 

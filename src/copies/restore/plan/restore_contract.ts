@@ -1,5 +1,6 @@
 /** The requests, the events and the report of `zs3 restore`. */
 
+import type { Marked } from "../../../base/marks.ts";
 import { formatDuration } from "../../../base/quantities.ts";
 import type { ReportStyle } from "../../../base/report_style.ts";
 import type { Folder, Grants, Link } from "../../../store/folder_tree.ts";
@@ -132,7 +133,7 @@ export type RestoreEvent =
     readonly totalBytes?: number;
     readonly keys?: number;
   }
-  | { readonly kind: "remark"; readonly message: string }
+  | ({ readonly kind: "remark" } & Marked)
   | { readonly kind: "error"; readonly message: string }
   | { readonly kind: "done"; readonly report: RestoreReport };
 

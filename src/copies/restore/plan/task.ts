@@ -1,5 +1,6 @@
 /** The interfaces between a restore, its sources and its writers. */
 
+import type { Phrase } from "../../../base/marks.ts";
 import type { FolderEntry, Omission } from "../../../store/folder_tree.ts";
 import type { Body, DeleteMarker, ObjectInfo } from "../../../store/object_store.ts";
 import type { AccountItem } from "../../../jobs/account.ts";
@@ -41,9 +42,9 @@ export interface ObjectOffer extends CopiedObject, Pick<Wanted, "knownMs"> {
   readonly url: string;
   readonly file?: PastAttributes | undefined;
   /** The reason why this may not be the selected state. */
-  readonly doubt?: string | undefined;
+  readonly doubt?: Phrase | undefined;
   /** The reason why this is not the last content of a file that the destination lacks. */
-  readonly staleness?: string | undefined;
+  readonly staleness?: Phrase | undefined;
   /** The time by which the state precedes the selected one. */
   readonly olderMs?: number | undefined;
   /** Receives the errors of reading, which may show that the whole source is down. */

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { listStateLosses, type RestoredState } from "./lost_states.ts";
 import { type CheckedCopy, HiddenCopies, isInPast } from "./hidden_copies.ts";
 import { eachLimited, inBatches } from "../../../base/async/concurrency.ts";
+import { compose, markTime } from "../../../base/marks.ts";
 import { compareUtf8 } from "../../../store/names.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import type { Account } from "../../../jobs/account.ts";
@@ -174,7 +175,7 @@ async function checkLaterChanges(
     account.add(
       "failed",
       subject,
-      `its content of ${timeOf(last.fromMs)} is missing from the copy`,
+      compose("its content of ", markTime(last.fromMs), " is missing from the copy"),
     );
   };
   const changed = reader.listChanged(path, manifestMs, true);
@@ -190,9 +191,17 @@ async function checkManifest(
   account: Account,
 ): Promise<void> {
   const report = (item: string, what: string, isLost = !copiesDeletions): void => {
-    const reason = `${what} existed at ${timeOf(manifest.timeMs)}, but is missing from the copy`;
+    const reason = compose(
+      `${what} existed at `,
+      markTime(manifest.timeMs),
+      ", but is missing from the copy",
+    );
     if (isLost) return account.add("failed", `${info.name}/${item}`, reason);
-    account.add("notVerified", `${info.name}/${item}`, `${reason}: it was deleted since, or lost`);
+    account.add(
+      "notVerified",
+      `${info.name}/${item}`,
+      compose(reason, ": it was deleted since, or lost"),
+    );
   };
   const storage = new RemotePast(root, remote, info);
   const check = async (entry: ManifestEntry): Promise<void> => {

@@ -3,11 +3,12 @@
 import { storedBytesOf } from "../../../store/etag_hash.ts";
 import type { FolderTree } from "../../../store/folder_tree.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { compose, markFlag, markTime, type Phrase } from "../../../base/marks.ts";
 import { isPublic, markPublic } from "../../../base/public_reasons.ts";
 import { count, formatDuration } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
-import { Account, type AccountItem } from "../../../jobs/account.ts";
+import { Account, type AccountItem, toReason } from "../../../jobs/account.ts";
 import { Unsupported } from "../../../jobs/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import {
@@ -175,7 +176,11 @@ export class Source implements AsyncDisposable {
     // A key that has lost its record looks like a new one, or like an old one that was copied late.
     await (this.#searching ??= this.#findLostRecords());
     if (state.disputed && state.kind !== "object") {
-      return { kind: "missing", outcome: "notVerified", reason: explainDisputed(state.disputed) };
+      return {
+        kind: "missing",
+        outcome: "notVerified",
+        ...toReason(explainDisputed(state.disputed)),
+      };
     }
     if (state.kind === "object") {
       const isSent = unsent === undefined || state.info.modifiedMs >= unsent.lastMs;
@@ -183,8 +188,11 @@ export class Source implements AsyncDisposable {
       const offer = this.offerObject({ ...state, knownMs }, atMs);
       const missedMs = atMs === Infinity ? await this.#findMissedMs(found, state) : undefined;
       if (missedMs !== undefined && !this.#isLastRemoved(found.key, state, missedMs)) {
-        const staleness = `${this.url} has not received its change of ${timeOf(missedMs)}, so ` +
-          "this is its earlier content";
+        const staleness = compose(
+          `${this.url} has not received its change of `,
+          markTime(missedMs),
+          ", so this is its earlier content",
+        );
         return { ...offer, staleness };
       }
       const hasLosses = this.#mayLackRecords ||
@@ -220,8 +228,11 @@ export class Source implements AsyncDisposable {
     if (disputed !== undefined) return { ...offer, knownMs, doubt: explainDisputed(disputed) };
     if (knownMs === undefined) return { ...offer, doubt: file.doubt };
     const olderMs = Math.ceil((atMs - knownMs) / 1000) * 1000 || 1000;
-    const doubt = `its nearest kept state is from ${timeOf(knownMs)}, which is ` +
-      `${formatDuration(olderMs)} older than asked`;
+    const doubt = compose(
+      "its nearest kept state is from ",
+      markTime(knownMs),
+      `, which is ${formatDuration(olderMs)} older than asked`,
+    );
     return { ...offer, knownMs, olderMs, doubt };
   }
 
@@ -319,7 +330,7 @@ export class Source implements AsyncDisposable {
     // Without a running server, nothing else names the files that a first copy has not reached.
     const isShort = !reader.isComplete && path === "" && this.#copy.unsent === undefined;
     const outcome = isShort ? "leftOut" : "notVerified";
-    if (doubt !== undefined) items.push({ outcome, subject: bucket, reason: doubt });
+    if (doubt !== undefined) items.push({ outcome, subject: bucket, ...toReason(doubt) });
     if (others > 0) {
       const reason = `${this.url} lacks ${count(others, "more item")}`;
       items.push({ outcome: failed > 0 ? "failed" : "notVerified", subject: bucket, reason });
@@ -335,7 +346,7 @@ export class Source implements AsyncDisposable {
     }
   }
 
-  #findDoubt(): string | undefined {
+  #findDoubt(): Phrase | undefined {
     const { url, unsent } = this.#copy;
     const { record, isComplete } = this.reader ?? {};
     if (!isComplete) return "its first copy had not finished, so files may be missing";
@@ -346,15 +357,23 @@ export class Source implements AsyncDisposable {
 }
 
 /** Returns the reason why the copy may have missed changes at that time, if there is one. */
-function explainGap(record: BucketPast | undefined, atMs: number): string | undefined {
+function explainGap(record: BucketPast | undefined, atMs: number): Phrase | undefined {
   if (record === undefined || !isInGap(record, atMs)) return undefined;
   const { completeMs = 0 } = record.coverage ?? {};
   if (atMs < record.sinceMs || atMs >= completeMs) return UNCERTAIN;
-  return `its first copy was still running at that time, and finished at ${timeOf(completeMs)}, ` +
-    "so files that were changed before then may be missing or from another time";
+  return compose(
+    "its first copy was still running at that time, and finished at ",
+    markTime(completeMs),
+    ", so files that were changed before then may be missing or from another time",
+  );
 }
 
-function explainDisputed({ fromMs, clockMs = fromMs }: KeyState): string {
-  return `the server's clock was wrong, so its change dated ${timeOf(clockMs)} may have come ` +
-    shell`before that time: use --at=${timeOf(fromMs)} to include that change`;
+function explainDisputed({ fromMs, clockMs = fromMs }: KeyState): Phrase {
+  const cause = compose("the server's clock was wrong, so its change dated ", markTime(clockMs));
+  return compose(
+    cause,
+    " may have come before that time: use ",
+    markFlag(shell`--at=${timeOf(fromMs)}`),
+    " to include that change",
+  );
 }

@@ -14,10 +14,11 @@ import { findChangedAttributes, type Folders } from "../../replication/past/buck
 import type { CopyReader, KeyReader } from "../../replication/past/copy_reader.ts";
 import { stateIdOf } from "../../replication/past/key_past.ts";
 import type { Policy } from "../plan/plan_step.ts";
-import { isSelected, type Selection, timeOf } from "../plan/restore_contract.ts";
+import { isSelected, type Selection } from "../plan/restore_contract.ts";
 import type { ObjectOffer, Offer, Task } from "../plan/task.ts";
 import { type Copy, Source } from "./source.ts";
 import { parentsOf } from "../../../base/disk/paths.ts";
+import { compose, markTime } from "../../../base/marks.ts";
 
 /** A key, with its readers in the copies that have been asked for it. */
 export interface ListedKey {
@@ -189,14 +190,16 @@ export class Sources implements AsyncDisposable {
     const gaps = new Map(listed.toReversed().flatMap((source) => [...source.gaps]));
     if (listed.some(({ knowsAllKeys }) => knowsAllKeys)) gaps.delete(bucket);
     for (const it of gaps.values().flatMap((items) => items)) {
-      account.add(it.outcome, it.subject, it.reason);
+      account.add(it.outcome, it.subject, { message: it.reason, marks: it.marks });
     }
     const reachMs = Math.min(...listed.map(({ reader }) => reader?.reachMs ?? Infinity));
     if (reachMs > atMs) {
-      const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
+      const reach = reachMs === Infinity
+        ? "keep no past"
+        : compose("reach back to ", markTime(reachMs));
       const [kept] = listed.flatMap(({ reader }) => reader?.keptFolder ?? []);
       const reason = kept === undefined
-        ? `its copies ${reach}, so files may be missing or have later content`
+        ? compose("its copies ", reach, ", so files may be missing or have later content")
         : `--at does not read a backup's deleted and replaced files: copy them from ${kept}/TIME/${bucket}`;
       account.add(isCovered || this.#versions ? "notVerified" : "leftOut", bucket, reason);
     }

@@ -6,6 +6,7 @@ import { client } from "../../api/client.ts";
 import { readConsequences } from "../../api/in_force.ts";
 import { SERVER } from "../../api/server.ts";
 import { Command } from "../../parts/command.tsx";
+import { withPort } from "../../parts/localize.ts";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import {
@@ -146,7 +147,7 @@ function CurlExample({ bucket }: { readonly bucket: string }) {
     <section class="example">
       <h2>Try it with curl</h2>
       <p>Set TOKEN to the read-write token, which this command prints:</p>
-      <Command text={`zs3 cache create ${bucket}`} />
+      <Command text={withPort(`zs3 cache create ${bucket}`)} />
       <p>Then store an entry, and read it back:</p>
       <Command text={`${curl} -X PUT --data hello ${url} && ${curl} ${url}`} />
     </section>

@@ -3,12 +3,12 @@
 import type { ComponentChildren } from "preact";
 import type { AccessKeyStats, CacheStatsReport } from "../../../../api/admin/cache_stats.ts";
 import { hasCode } from "../../api/server_error.ts";
-import { formatBytes, formatCount } from "../../parts/format.ts";
+import { formatBytes, formatCount, formatMoment } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
 import { Empty, OutOfDate, Pending, Refused } from "../../parts/states.tsx";
 import { isRefusal, useReport } from "../../parts/use_polling.ts";
 import { type Cells, Table } from "../../parts/table.tsx";
-import { withLocalTimes } from "../status/time.tsx";
+import { localize } from "../../parts/localize.ts";
 
 const COLUMNS = { "Access key": "", Requests: "number", Uploaded: "number", Downloaded: "number" };
 
@@ -40,7 +40,9 @@ export function CacheReport({ bucket, header, children }: CacheReportProps) {
       <header class="page-head">{header(reload)}</header>
       <div class="status-page caches">
         <OutOfDate error={error} />
-        <p class={isPartial ? "health bad" : "hint"}>{withLocalTimes(report.scope)}</p>
+        <p class={isPartial ? "health bad" : "hint"}>
+          {localize({ message: report.scope, marks: report.marks }, formatMoment)}
+        </p>
         {children(report)}
       </div>
     </>

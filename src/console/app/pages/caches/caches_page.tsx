@@ -14,7 +14,7 @@ import { usePermissions } from "../../parts/permissions.ts";
 import { linkTo } from "../../parts/route.ts";
 import { Empty, Warnings } from "../../parts/states.tsx";
 import { Table } from "../../parts/table.tsx";
-import { withPort } from "../../parts/with_port.ts";
+import { withPort } from "../../parts/localize.ts";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 
 const COLUMNS = {
@@ -135,7 +135,7 @@ function CreatedDialog({ name, url, writeToken, readToken, settings, warnings }:
     >
       <p>
         Copy the tokens now, because the console shows them only once. The command{" "}
-        <code>{withPort(`zs3 cache create ${name}`, SERVER.port)}</code> prints them again.
+        <code>{withPort(`zs3 cache create ${name}`)}</code> prints them again.
       </p>
       <Warnings texts={warnings} />
       {Object.entries(values).map(([label, text]) => (

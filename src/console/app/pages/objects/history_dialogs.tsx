@@ -13,7 +13,7 @@ import { Lines, PreviewStatus } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { CHANGED } from "../../parts/use_shown.ts";
 import { handedOver } from "../job_banners.tsx";
-import { localize } from "../status/shown_problems.ts";
+import { localize } from "../../parts/localize.ts";
 import { LINES_MAX, type Outcome, placeOf, restoreSelection } from "./restore_selection.ts";
 import type { SelectionDialogProps } from "./selection.ts";
 import { TimeDialog } from "./time_dialog.tsx";
@@ -128,7 +128,7 @@ export function RestoreDialog({ selection, onChange }: SelectionDialogProps) {
 function Changes({ outcome, total }: { readonly outcome: Outcome; readonly total: number }) {
   const { lines, remarks, account } = outcome;
   const faults = account.items.slice(0, LINES_MAX).map((it) =>
-    `${it.subject}: ${localize(it.reason)}`
+    `${it.subject}: ${localize({ message: it.reason, marks: it.marks })}`
   );
   return (
     <>

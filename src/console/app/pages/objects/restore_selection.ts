@@ -1,5 +1,6 @@
 /** Previews the restore of a selection, or starts it as a job of the server and follows it. */
 
+import type { Marked } from "../../../../base/marks.ts";
 import type { RestoreReport } from "../../../../copies/restore/plan/restore_contract.ts";
 import { findPast } from "../../api/history.ts";
 import type { Entry } from "../../api/objects.ts";
@@ -15,7 +16,7 @@ export interface RestoreOrder extends Selection {
 export interface Outcome extends RestoreReport {
   /** The first changes and remarks of the server. */
   readonly lines: readonly string[];
-  readonly remarks: readonly string[];
+  readonly remarks: readonly Marked[];
   /** The existing keys that a preview replaces or removes. */
   readonly losses: ReadonlySet<string>;
   /** The keys whose noncurrent version "null" moves to `.replaced`. */
@@ -31,7 +32,7 @@ export async function restoreSelection(
   onProgress?: (files: number) => void,
 ): Promise<Outcome> {
   const lines = new Array<string>();
-  const remarks = new Set<string>();
+  const remarks = new Map<string, Marked>();
   const keys = { losses: new Set<string>(), displaced: new Set<string>() };
   let files = 0;
   for await (const events of readEvents("restore", await requestOf(order), signal)) {
@@ -42,8 +43,10 @@ export async function restoreSelection(
         if (event.action !== "added") keys.losses.add(event.key);
         if (event.displacesVersion) keys.displaced.add(event.key);
       }
-      if (event.kind === "remark" && remarks.size < LINES_MAX) remarks.add(event.message);
-      if (event.kind === "done") return { ...event.report, ...keys, lines, remarks: [...remarks] };
+      if (event.kind === "remark" && remarks.size < LINES_MAX) remarks.set(event.message, event);
+      if (event.kind === "done") {
+        return { ...event.report, ...keys, lines, remarks: [...remarks.values()] };
+      }
     }
     onProgress?.(files);
   }

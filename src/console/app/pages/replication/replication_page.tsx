@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { listTargets, type TargetList } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Command } from "../../parts/command.tsx";
+import { withPort } from "../../parts/localize.ts";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { Empty, OutOfDate, Pending, Refused } from "../../parts/states.tsx";
 import type { Loaded } from "../../parts/use_load.ts";
@@ -56,7 +57,7 @@ function Targets({ value, error, reload }: Loaded<TargetList>) {
       <Empty icon="copy" title="No replication rules yet">
         <p>Keep a current copy of the whole server, or of one bucket, on any other S3 server.</p>
         <p>For a mirror on a second disk, run this on the server's machine, with your own path:</p>
-        <Command text="zs3 replication add --all --to=/mnt/disk2/zs3-mirror" />
+        <Command text={withPort("zs3 replication add --all --to=/mnt/disk2/zs3-mirror")} />
         {adminHint}
       </Empty>
     );

@@ -13,11 +13,13 @@ import { Command } from "../../parts/command.tsx";
 import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
 import { Closer } from "../../parts/dialog.tsx";
 import { counted } from "../../parts/format.ts";
+import { localize, withPort } from "../../parts/localize.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { RestoreDialog } from "../objects/history_dialogs.tsx";
-import { localize, summarize } from "./shown_problems.ts";
+import { summarize } from "./shown_problems.ts";
 
 type ProblemButton = UndoButton | AcceptButton;
+type Marks = ProblemDetail["marks"];
 type OnPress = (button: ProblemButton) => void;
 
 interface ProblemsProps {
@@ -49,18 +51,18 @@ export function Problems({ problems, onChange }: ProblemsProps) {
 }
 
 function ProblemCard({ problem, onPress }: { problem: ProblemDetail; onPress: OnPress }) {
-  const { title, message, safety, actions, page } = problem;
+  const { title, message, safety, actions, page, marks } = problem;
   return (
     <li class="problem-card">
       <h2>{title}</h2>
       <dl>
         <dt>Details</dt>
-        <dd>{sentence(message, ".")}</dd>
+        <dd>{sentence(message, marks, ".")}</dd>
         <dt>Data</dt>
-        <dd>{sentence(safety, ".")}</dd>
+        <dd>{sentence(safety, marks, ".")}</dd>
         <dt>To do</dt>
         {actions.map((action) => (
-          <Step key={action.command ?? action.label} {...{ action, onPress }} />
+          <Step key={action.command ?? action.label} {...{ action, marks, onPress }} />
         ))}
         <dt>Read</dt>
         <dd>
@@ -71,13 +73,14 @@ function ProblemCard({ problem, onPress }: { problem: ProblemDetail; onPress: On
   );
 }
 
-function Step({ action, onPress }: { action: Action; onPress: OnPress }) {
+function Step({ action, marks, onPress }: { action: Action; marks: Marks; onPress: OnPress }) {
   const { label, command, button } = action;
+  const takesPort = marks?.some(({ text }) => text === command);
   return (
     <dd class="step">
-      <p>{sentence(label, command === undefined ? "." : ":")}</p>
+      <p>{sentence(label, marks, command === undefined ? "." : ":")}</p>
       {button !== undefined && <ActionButton {...{ button, onPress }} />}
-      {command !== undefined && <Command text={command} />}
+      {command !== undefined && <Command text={takesPort ? withPort(command) : command} />}
     </dd>
   );
 }
@@ -120,6 +123,6 @@ function ActionDialog({ button, onChange }: { button: ProblemButton; onChange: (
   );
 }
 
-function sentence(text: string, end: string): string {
-  return localize(text.replace(/\.$/, "")) + end;
+function sentence(text: string, marks: Marks, end: string): string {
+  return localize({ message: text.replace(/\.$/, ""), marks }) + end;
 }

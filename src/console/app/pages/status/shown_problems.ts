@@ -1,16 +1,9 @@
 /** Prepares problems for the banner and the cards. The first view includes this, but no card. */
 
 import type { ProblemDetail } from "../../../../base/problem.ts";
-import { SERVER } from "../../api/server.ts";
-import { formatDateTime } from "../../parts/format.ts";
-import { withPortInText } from "../../parts/with_port.ts";
-import { withLocalTimes } from "./time.tsx";
+import { localize } from "../../parts/localize.ts";
 
 /** Returns the title and the message as one line. */
-export function summarize({ title, message }: ProblemDetail): string {
-  return localize(`${title}: ${message}`);
-}
-
-export function localize(text: string): string {
-  return withLocalTimes(withPortInText(text, SERVER.port), formatDateTime);
+export function summarize(problem: ProblemDetail): string {
+  return `${problem.title}: ${localize(problem)}`;
 }
