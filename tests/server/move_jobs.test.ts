@@ -221,6 +221,45 @@ Deno.test("public access follows a folder with its exceptions, once all has move
   );
 });
 
+Deno.test("an incomplete move into a public folder publishes no denied file", async (t) => {
+  const Condition = { StringEquals: { "aws:PrincipalType": "Anonymous" } };
+  const secret = { ...forAll("a/pub/secret/*", "Deny"), Condition };
+  const frozen = { ...forAll("a/pub/secret/*", "Deny"), Action: "s3:PutObject" };
+  await using stack = new AsyncDisposableStack();
+  const { server, admin, member, put, setPolicy, isPublic } = await start(stack);
+  await put("a/pub/1", "a/pub/secret/pay", "a/www/pub/1");
+  await setPolicy(forAll("a/pub/*"), forAll("a/www/*"), secret, frozen);
+  const order = { from: "a/pub/", to: "a/www/pub/" };
+
+  await t.step("a copy and a member's move, which leave the policy, name the file", async () => {
+    for (const [user, action] of [[admin, "copy"], [await member(), "move"]]) {
+      const { preview } = await sendMove(user, { ...order, action });
+      assertMatch(preview.effects.join(), /able to read bkt\/a\/www\/pub\/secret\/pay\./);
+    }
+  });
+
+  await t.step("a name is skipped", async () => {
+    assertEquals((await move(admin, order)).counts, [1, 1, 0]);
+    await server.must("HEAD", "/bkt/a/www/pub/secret/pay");
+    assertEquals(await isPublic("/bkt/a/www/pub/secret/pay"), false);
+    assert(await isPublic("/bkt/a/www/pub/1"));
+  });
+
+  await t.step("the job is still running, between buckets", async () => {
+    const everything = { ...forAll("*"), Resource: "arn:aws:s3:::other/*" };
+    await server.must("PUT", "/other?policy", JSON.stringify(policy(everything)));
+    await setPolicy(forAll("a/pub/*"), secret);
+    await put("a/pub/secret/pay");
+    using hold = holdBefore("delete", "a/pub/secret/pay");
+    const ended = move(admin, { from: "a/pub/", toBucket: "other", to: "x/" });
+    await hold.reached;
+    const wasPublic = await isPublic("/other/x/secret/pay");
+    hold.release();
+    assertEquals([wasPublic, (await ended).counts], [false, [2, 0, 0]]);
+    assertEquals(await isPublic("/other/x/secret/pay"), false);
+  });
+});
+
 Deno.test("a member leaves the policy alone, and is told what is public", async () => {
   await using stack = new AsyncDisposableStack();
   const { member, put, setPolicy, read, isPublic } = await start(stack);

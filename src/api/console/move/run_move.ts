@@ -19,7 +19,7 @@ import {
   stateOf,
 } from "./assess_file.ts";
 import { isFolder, keysOf, type MoveReport, newKeyOf } from "./move_order.ts";
-import { movePublicAccess } from "./public_move.ts";
+import { movePublicAccess, protectDestination } from "./public_move.ts";
 import {
   assessSelected,
   CONCURRENT_FILES,
@@ -47,6 +47,7 @@ export async function runMove(
   const links = order.action === "move"
     ? await tree?.trackLinks(order.bucket, keysOf(order))
     : undefined;
+  await protectDestination(move);
   return await new MoveRun(move, plan, progress, links).run();
 }
 
