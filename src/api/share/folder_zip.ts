@@ -12,7 +12,13 @@ import { FILE_TIME } from "../s3/file_times.ts";
 import type { Exchange } from "../s3/request_log.ts";
 import { encodeKey, type Missing, zipHeaders, zipReply } from "../s3/zip/zip_reply.ts";
 import type { ServerState } from "../server_state.ts";
-import { folderNameOf, type LinkCall, listSharedFolder, pathOfEntry } from "./read_shared.ts";
+import {
+  findIndex,
+  folderNameOf,
+  type LinkCall,
+  listSharedFolder,
+  pathOfEntry,
+} from "./read_shared.ts";
 
 export interface ZipVisit {
   readonly call: LinkCall;
@@ -90,8 +96,14 @@ async function listTree(
   return { keys, missing };
 }
 
-/** Yields the files and the direct subfolders of a folder, without its own marker. */
+/**
+ * Yields the files and the direct subfolders of a folder, without its own marker. A folder with an
+ * index page yields only that page, because the link shows no list of such a folder.
+ */
 async function* listFolder(call: LinkCall, folder: string): AsyncGenerator<string> {
+  await pollIfDue();
+  const index = await findIndex(call, folder);
+  if (index !== undefined) return yield index;
   let after: ListPosition | undefined;
   do {
     await pollIfDue();

@@ -202,6 +202,19 @@ Deno.test("a folder's ZIP file has only what the link may list and read", async 
   complete();
 });
 
+Deno.test("a ZIP file reveals no name that a subfolder's index.html hides", async () => {
+  const { promise: completed, resolve: complete } = Promise.withResolvers<void>();
+  const { admin, create, get } = await openWorld({ completed });
+  for (const key of ["a.txt", "site/index.html", "site/unlisted.txt", "site/unlisted/b.txt"]) {
+    await admin.s3("PUT", `/web/trip/${key}`, `text of ${key};`);
+  }
+  const { path } = await create(admin, "trip/");
+  const { text } = await get(`${path}?zip`);
+  assertEquals(text.match(/(?<=text of )[^;]+/g), ["a.txt", "site/index.html"]);
+  assert(!text.includes("unlisted"));
+  complete();
+});
+
 Deno.test("a folder beyond the limit of a ZIP file is refused before the download", async () => {
   const { server, admin, create, get } = await openWorld();
   const { path } = await create(admin, "report2/");
