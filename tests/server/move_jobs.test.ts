@@ -284,6 +284,20 @@ Deno.test("a member leaves the policy alone, and is told what is public", async 
   ]);
 });
 
+Deno.test("a member is told that the old name still accepts anonymous uploads", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { admin, member, put, setPolicy } = await start(stack);
+  await put("a/drop/1", "a/inbox/1");
+  await setPolicy(
+    ...["a/drop/*", "a/inbox/*"].map((it) => ({ ...forAll(it), Action: "s3:PutObject" })),
+  );
+  const { effects, remarks } = await move(await member(), { from: "a/drop/", to: "a/mine/" });
+  for (const said of [effects, remarks]) {
+    assertMatch(said.join(), /^The old name remains writable: bkt\/a\/drop\/\. Anyone can upload/);
+  }
+  assertEquals((await move(admin, { from: "a/inbox/", to: "a/new/" })).remarks, []);
+});
+
 Deno.test("each key is authorized as the caller", async () => {
   await using stack = new AsyncDisposableStack();
   const { member, put, keys } = await start(stack);

@@ -490,16 +490,19 @@ function isCallerFact(fact: string): boolean {
   return /^aws:(?:username|userid|principal)/i.test(fact);
 }
 
-/** Returns the patterns, relative to a folder, by which the policy lets anyone read in it. */
-export async function listPublicReads(
+/** Returns the patterns, relative to a folder, for which the policy allows anyone the action. */
+export async function listPublicPatterns(
   asking: AuthorizationContext,
   bucket: BucketInfo,
+  action: "read" | "write",
   prefix: string,
 ): Promise<string[]> {
   if (asking.services.keyring.forAllRequests || !hasOpenGrantIn(bucket, prefix)) return [];
   const start = prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`);
-  return (await listReads(asking, bucket, prefix)).filter(isInForce)
-    .map(({ pattern }) => pattern.slice(start.length));
+  const grants = action === "read"
+    ? await listReads(asking, bucket, prefix)
+    : await listGrants(asking, bucket, action, prefix);
+  return grants.filter(isInForce).map(({ pattern }) => pattern.slice(start.length));
 }
 
 /** Returns whether the policy lets anyone read all files that are directly in a folder, or some. */
@@ -508,7 +511,7 @@ export async function findPublicReads(
   bucket: BucketInfo,
   prefix: string,
 ): Promise<"all" | "some" | undefined> {
-  const patterns = await listPublicReads(asking, bucket, prefix);
+  const patterns = await listPublicPatterns(asking, bucket, "read", prefix);
   if (patterns.includes("*")) return "all";
   return patterns.some((it) => !it.includes("/")) ? "some" : undefined;
 }

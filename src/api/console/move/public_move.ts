@@ -15,7 +15,7 @@ import { Store } from "../../../store/store.ts";
 import { isPublic, matchesAction } from "../../access/policy/evaluate.ts";
 import { parsePolicy, type Policy } from "../../access/policy/policy.ts";
 import { findPublicAccess } from "../../s3/buckets/public_access.ts";
-import { listPublicReads, openReadCheck } from "../public_access.ts";
+import { listPublicPatterns, openReadCheck } from "../public_access.ts";
 import type { MoveAccess } from "./move_access.ts";
 import { isFolder, keysOf, type MoveOrder, newKeyOf } from "./move_order.ts";
 import { NameList } from "./name_list.ts";
@@ -141,11 +141,25 @@ export async function movePublicAccess(
 }
 
 /** Warns of the selected folders that are public by their own name under the bucket's policy. */
-export async function describePublicNames(
+export async function describePublicNames(moving: Moving, bucket: BucketInfo): Promise<string[]> {
+  const readable = await listPublicNames(moving, bucket, "read");
+  const writable = await listPublicNames(moving, bucket, "write");
+  const until = "until the bucket's owner changes its policy.";
+  return [
+    readable.count > 0 &&
+    `The old name remains public: ${readable}. Anyone can read what is stored there later, ${until}`,
+    writable.count > 0 &&
+    `The old name remains writable: ${writable}. Anyone can upload files there, ${until}`,
+  ].flatMap((it) => it || []);
+}
+
+async function listPublicNames(
   { order, access }: Moving,
   bucket: BucketInfo,
-): Promise<string[]> {
-  const listPatterns = (prefix: string) => listPublicReads(access.context(), bucket, prefix);
+  action: "read" | "write",
+): Promise<NameList> {
+  const listPatterns = (prefix: string) =>
+    listPublicPatterns(access.context(), bucket, action, prefix);
   const parents = new Map<string, Promise<string[]>>();
   const names = new NameList();
   for (const folder of movedFoldersOf(order)) {
@@ -155,11 +169,7 @@ export async function describePublicNames(
     const patterns = await listPatterns(folder);
     if (patterns.some((it) => !inherited.includes(it))) names.add(`${bucket.name}/${folder}`);
   }
-  if (names.count === 0) return [];
-  return [
-    `The old name remains public: ${names}. Anyone can read what is stored there later, until ` +
-    "the bucket's owner changes its policy.",
-  ];
+  return names;
 }
 
 function movedFoldersOf(order: MoveOrder): string[] {
