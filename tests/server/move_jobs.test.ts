@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { memberPolicy } from "../../src/api/access/member_users.ts";
 import { REREAD_MS } from "../../src/api/auth/keyring.ts";
+import { Store } from "../../src/store/store.ts";
 import { allow, endpointOf, makeUserAs, policy, TestUser } from "../support/clients/actions.ts";
 import { texts } from "../support/clients/s3_client.ts";
 import { ADMIN, startSource } from "../support/copies/whole_server.ts";
@@ -87,6 +88,29 @@ Deno.test("a move does exactly what was approved, and counts every file", async 
   await move(admin, { ...order, onConflict: "replace" });
   assertEquals([await read("/bkt/b/1"), (await keys())[0]], ["new", "b/"]);
   assertEquals(await listMoves(admin), []);
+});
+
+Deno.test("a file that keeps growing is renamed, alone and with its folder", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { admin, create, folder, keys } = await start(stack);
+  create({ "live/a": "a", "live/log": "", "merged/b": "b" });
+  using log = Deno.openSync(`${folder}/live/log`, { append: true });
+  const grow = () => log.writeSync(new Uint8Array(1));
+  const { rename } = Store.prototype;
+  stack.defer(() => void (Store.prototype.rename = rename));
+  Store.prototype.rename = function (request) {
+    grow();
+    return rename.call(this, request);
+  };
+  const renames = [["live/", "done/", 2], ["done/", "merged/", 2], ["merged/log", "log", 1]];
+  for (const [from, to, files] of renames) {
+    const { preview: { approval } } = await sendMove(admin, { from, to });
+    grow();
+    const { kind, report } = await sendMove(admin, { from, to, approval });
+    assertEquals([kind, report?.account.verified, report?.account.items], ["done", files, []]);
+  }
+  assertEquals(await keys(), ["log", "merged/a", "merged/b"]);
+  assertEquals(Deno.statSync(`${folder}/log`).ino, log.statSync().ino);
 });
 
 Deno.test("a bad order is refused, and changes nothing", async () => {

@@ -73,6 +73,20 @@ Deno.test("console: a move is a job of the server", { ignore: !chromium }, async
     await sees("2 objects renamed, 1 skipped");
   });
 
+  await step("the dialog gives up if every approval is out of date", async () => {
+    write("busy/1", "idle/1");
+    await rename("", "busy/", "idle");
+    await press("Rename");
+    for (const content of ["one", "two", "six"]) {
+      await press("Continue");
+      await sees("Replace the existing object?");
+      await server.must("PUT", "/home/busy/1", content);
+      await press("Skip");
+    }
+    await sees("Nothing was renamed, because the files keep changing.");
+    await press("Cancel");
+  });
+
   await step("a move into the name of the owner's file is refused in its preview", async () => {
     write("notes");
     await rename("", "tour/", "notes");

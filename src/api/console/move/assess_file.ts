@@ -123,9 +123,12 @@ export function fingerprintOf(text: string): number {
   return parseInt(hash("sha256", text).slice(0, 13), 16);
 }
 
-/** Returns the fingerprint of everything that the user has approved for an object. */
+/**
+ * Returns the fingerprint of everything that the user has approved for an object. Its content counts
+ * only if its new name is taken, because a file that keeps growing could otherwise never move.
+ */
 export function stateOf({ object, existing, concerns }: Assessment): number {
-  return fingerprintOf(JSON.stringify([object.etag, existing?.etag, concerns]));
+  return fingerprintOf(JSON.stringify([existing && [object.etag, existing.etag], concerns]));
 }
 
 /** Returns the reason why one key failed. Rethrows an error that ends the job. */

@@ -31,7 +31,7 @@ export interface MovePreview {
   /** The sentences that the user must accept. */
   readonly effects: readonly string[];
   readonly conflicts: Conflicts | undefined;
-  /** The digest of this preview, and of the keys and ETags that it has counted. */
+  /** The digest of this preview, its keys, and the state of the objects whose new name is taken. */
   readonly approval: string;
 }
 

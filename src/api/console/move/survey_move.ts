@@ -186,7 +186,7 @@ class Survey {
     const { object, to, existing, concerns } = answer;
     // The caller may be unable to read the existing object, so its ETag must not enter the digest.
     const etag = object.meta.linkTarget === undefined ? object.etag : "link";
-    this.#digest.update(JSON.stringify([key, etag, existing?.modifiedMs, concerns]));
+    this.#digest.update(JSON.stringify([key, existing && [etag, existing.modifiedMs], concerns]));
     if (object.meta.linkTarget === undefined) this.#bytes += object.size;
     else withLinks.add(entry);
     for (const concern of concerns) {

@@ -90,7 +90,7 @@ async function rename(move: Move, { object, to, existing, concerns }: Transfer):
       cause: access.cause,
       repairsLinks: true,
       async admit(found) {
-        if (found.etag !== object.etag) throw invalidRequest(CHANGED);
+        if (existing && found.etag !== object.etag) throw invalidRequest(CHANGED);
         await access.authorizeRename(found, to.key, existing);
       },
     });

@@ -44,6 +44,8 @@ interface Running {
 /** The pause in typing or browsing after which the preview is loaded. */
 const PREVIEW_AFTER_MS = 400;
 const FAILURES_SHOWN_MAX = 10;
+/** The approvals that one submission sends. The server refuses each that is out of date. */
+const APPROVALS_MAX = 3;
 
 export function MoveDialog(props: MoveDialogProps) {
   const { title, action, verb, order, check, isDisabled = false, selection, onChange } = props;
@@ -64,7 +66,13 @@ export function MoveDialog(props: MoveDialogProps) {
     try {
       let end = await sendMove(order, signal);
       let seen = shown;
-      while (end.kind === "preview") {
+      for (let approvals = 0; end.kind === "preview"; approvals++) {
+        if (approvals === APPROVALS_MAX) {
+          throw new Error(
+            `Nothing was ${verb}, because the files keep changing. Try again when no program ` +
+              "is writing to them.",
+          );
+        }
         const { preview } = end;
         const approved = await approve(preview, seen !== undefined && !isSameSize(seen, preview));
         seen = preview;
