@@ -516,16 +516,22 @@ export async function findPublicReads(
   return patterns.some((it) => !it.includes("/")) ? "some" : undefined;
 }
 
-/** Returns a function that says whether the policy may let anyone read a key. */
+/**
+ * Returns a function that ranks how widely the policy lets a key be read: 0 if it is private, 1 for
+ * any user with credentials, 2 for anonymous clients under a condition, and 3 for all of them.
+ */
 export function openReadCheck(
   bucket: BucketInfo,
-): (asking: AuthorizationContext, key: string) => Promise<boolean> {
+): (asking: AuthorizationContext, key: string) => Promise<number> {
   const lucky = assuming(bucket, "best");
+  const unlucky = assuming(bucket, "worst");
   return async (asking, key) => {
-    if (asking.services.keyring.forAllRequests || !hasOpenGrantIn(bucket, key)) return false;
-    const allows = (caller: Caller) =>
-      allowsProbe({ ...asking, caller }, lucky, { action: "read", key });
-    return await allows({ kind: "anonymous" }) || await allows(STRANGER);
+    if (asking.services.keyring.forAllRequests || !hasOpenGrantIn(bucket, key)) return 0;
+    const allows = (caller: Caller, variant: BucketInfo) =>
+      allowsProbe({ ...asking, caller }, variant, { action: "read", key });
+    if (await allows({ kind: "anonymous" }, unlucky)) return 3;
+    if (await allows({ kind: "anonymous" }, lucky)) return 2;
+    return await allows(STRANGER, lucky) ? 1 : 0;
   };
 }
 

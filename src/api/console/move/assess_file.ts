@@ -81,11 +81,11 @@ export async function assessFile(
     (!isWithinBucket(order) || staysLocked || (existing && order.onConflict === "replace") ||
       !await isPermitted(access.authorizeRename(object, to.key)));
   if (isLinkCopy) await authorizeLink(access.context(), object);
-  const wasPublic = await publicity.isPublicNow(key);
-  const isPublic = await publicity.isPublicAfter(to.key);
+  const before = await publicity.exposureNow(key);
+  const after = await publicity.exposureAfter(to.key);
   const concerns: readonly (Concern | false | undefined)[] = [
-    isPublic && !wasPublic && !isMarker(object) && "published",
-    isMove && wasPublic && !isPublic && !isMarker(object) && "unpublished",
+    after > before && !isMarker(object) && "published",
+    isMove && before > 0 && after === 0 && !isMarker(object) && "unpublished",
     (await losesVersion(store, target, to.key) ||
       (isMove && await losesVersion(store, source, key))) && "versionLoss",
     staysLocked && "lock",

@@ -34,10 +34,10 @@ export interface Publicity {
   readonly denials: readonly Statement[];
   /** The sentences for the preview. */
   readonly effects: readonly string[];
-  /** Returns whether the policy lets anyone read a key of the source. */
-  isPublicNow(key: string): Promise<boolean>;
-  /** Returns whether the policy lets anyone read a key of the destination once it arrives. */
-  isPublicAfter(key: string): Promise<boolean>;
+  /** Ranks how public a key of the source is, as `openReadCheck` does. */
+  exposureNow(key: string): Promise<number>;
+  /** Returns the highest rank that a key of the destination has once it arrives. */
+  exposureAfter(key: string): Promise<number>;
 }
 
 interface Moving {
@@ -78,15 +78,15 @@ export async function surveyPublicity(moving: Moving, before: Buckets): Promise<
     const check = openReadCheck(bucket);
     return (key: string) => check(access.context(), key);
   };
-  const isPublicAtEnd = checkOf(after.target);
-  const isPublicMeanwhile = checkOf(withDenials(before.target, denials));
+  const atEnd = checkOf(after.target);
+  const meanwhile = checkOf(withDenials(before.target, denials));
   return {
     following,
     denials,
     effects,
-    isPublicNow: checkOf(before.source),
-    isPublicAfter: async (key) =>
-      await isPublicAtEnd(key) || (following.length > 0 && await isPublicMeanwhile(key)),
+    exposureNow: checkOf(before.source),
+    exposureAfter: async (key) =>
+      Math.max(await atEnd(key), following.length > 0 ? await meanwhile(key) : 0),
   };
 }
 

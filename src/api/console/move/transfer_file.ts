@@ -67,8 +67,8 @@ async function resolveConflict(move: Move, assessment: Assessment): Promise<Tran
     checkKey(key);
     await access.authorizeCopy(object, to, acl, undefined);
     if (await findObject(store, to) || await losesVersion(store, target, key)) continue;
-    const isExposed = await move.publicity.isPublicAfter(key) &&
-      !concerns.includes("published") && !await move.publicity.isPublicNow(object.key);
+    const isExposed = !concerns.includes("published") &&
+      await move.publicity.exposureAfter(key) > await move.publicity.exposureNow(object.key);
     if (isExposed) throw invalidRequest(`It stays where it is, because ${key} would be public.`);
     return { ...assessment, to, existing: undefined };
   }
