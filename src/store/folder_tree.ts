@@ -37,9 +37,14 @@ export interface FolderTree {
   removeFolder(bucket: string, prefix: string): Promise<void>;
   /**
    * Creates the missing directories of the folder `to` after those of `from`, with the access that
-   * a rename would leave to them. Both keys end with a slash.
+   * a rename would leave to them. Both keys end with a slash. It skips unreadable directories.
    */
   copyFolders(from: KeyAddress, to: KeyAddress): Promise<void>;
+  /** Yields the entries below a folder, except for readable directories and the handled keys. */
+  listOtherEntries(
+    folder: KeyAddress,
+    isHandled: (key: string) => boolean,
+  ): AsyncIterable<OtherEntry>;
   /** Throws ObjectParentIsFile if a write of the key would, because a file is in its way. */
   requireFolderNames(target: KeyAddress): Promise<void>;
   /** Finds the symbolic links among these objects and in these folders, before they move. */
@@ -75,6 +80,16 @@ export interface FolderTree {
     afterMs: number,
     add: (key: string) => void,
   ): Promise<number>;
+}
+
+/** An entry that a move or a copy of a folder has left out. */
+export interface OtherEntry {
+  /** The entry's key or prefix, or else its path in the bucket. */
+  readonly name: string;
+  /** A clause that starts in lowercase. */
+  readonly reason: string;
+  /** Whether it belongs to the operating system, as `lost+found` does. */
+  readonly isSystem?: true;
 }
 
 /** The symbolic links of a selection that is moving. */

@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { memberPolicy } from "../../src/api/access/member_users.ts";
 import { REREAD_MS } from "../../src/api/auth/keyring.ts";
+import { diskFiles } from "../../src/base/disk/files.ts";
 import { Store } from "../../src/store/store.ts";
 import { allow, endpointOf, makeUserAs, policy, TestUser } from "../support/clients/actions.ts";
 import { texts } from "../support/clients/s3_client.ts";
@@ -211,6 +212,44 @@ Deno.test(
     for (const name of ["l", "m", "n"]) assertEquals(await read(`/other/b/${name}`), "ours");
   },
 );
+
+Deno.test("a move between buckets names every entry that stays behind", ON_POSIX, async () => {
+  await using stack = new AsyncDisposableStack();
+  const { admin, create, folder, keys } = await start(stack);
+  create({ "x/sub/t": "t", "x/dl": "->sub", "x/sub/dead": "->nowhere", "x/l": "->sub/t" });
+  create({ "x/@eaDir/thumbnail": "" });
+  const order = { from: "x/", toBucket: "other" };
+  assertEquals((await move(admin, { ...order, action: "copy", to: "c/" })).counts, [2, 2, 0]);
+  const { counts, items, remarks } = await move(admin, { ...order, to: "x/" });
+  const left = ["x/@eaDir", "x/dl", "x/sub/dead"];
+  assertEquals([counts, items.map((it) => it.subject).sort()], [[2, 3, 0], left]);
+  for (const name of left) assert(remarks[0].includes(name), remarks[0]);
+  assertEquals(namesIn(`${folder}/x`), ["@eaDir", "dl", "sub"]);
+  assertEquals(await keys("other"), ["c/l", "c/sub/t", "x/l", "x/sub/t"]);
+});
+
+Deno.test("an unreadable subfolder is named, and the other files move", ON_POSIX, async () => {
+  await using stack = new AsyncDisposableStack();
+  const { admin, create, folder, keys, read } = await start(stack);
+  create({ "ud/a": "a", "ud/sub/b": "b", "ud/lost/f": "f", "stays": "x" });
+  create({ "ud/z": "->../stays" });
+  // Root can read every directory, so the denial is injected. The link comes after that folder.
+  const { readDirectory } = diskFiles;
+  stack.defer(() => void (diskFiles.readDirectory = readDirectory));
+  diskFiles.readDirectory = async function* (path) {
+    if (path === `${folder}/ud/lost`) throw new Deno.errors.PermissionDenied("Permission denied");
+    const entries = await Array.fromAsync(readDirectory(path));
+    yield* entries.sort((a, b) => a.name.localeCompare(b.name));
+  };
+  for (const [action, to] of [["copy", "c/"], ["move", "deep/m/"]]) {
+    const { counts, items, remarks } = await move(admin, { action, from: "ud/", to });
+    assertEquals([counts, items[0].subject], [[3, 1, 0], "ud/lost/"]);
+    assertMatch(items[0].reason, /cannot be read/);
+    assertEquals(remarks, ["These entries remain only in the source: ud/lost/."]);
+  }
+  const copies = ["c/", "deep/m/"].flatMap((to) => ["a", "sub/b", "z"].map((it) => to + it));
+  assertEquals([await keys(), await read("/bkt/deep/m/z")], [[...copies, "stays"], "x"]);
+});
 
 Deno.test("public access follows a folder with its exceptions, once all has moved", async () => {
   await using stack = new AsyncDisposableStack();

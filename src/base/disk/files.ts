@@ -500,6 +500,11 @@ export function isDenied(error: unknown): boolean {
   return error instanceof Deno.errors.PermissionDenied || code === "EACCES" || code === "EPERM";
 }
 
+/** Rethrows the error, unless it means that the user lacks a permission. */
+export function ignoreDenied(error: unknown): undefined {
+  if (!isDenied(error)) throw error;
+}
+
 /** The error codes of a disk or a file server that has failed. */
 const FAILURE_CODES: ReadonlySet<unknown> = new Set([
   ...["EIO", "ENXIO", "ENODEV", "ENOMEDIUM", "EUCLEAN", "EBADMSG", "EREMOTEIO", "ESHUTDOWN"],

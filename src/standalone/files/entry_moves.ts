@@ -59,17 +59,26 @@ export class EntryMoves {
     return plan;
   }
 
-  /** Yields the entries at or below `path` that are not folders. It follows no link. */
+  /**
+   * Yields the entries at or below `path` that are not folders. It follows no link.
+   * `onError` receives the error of each folder that cannot be read, and by default rethrows it.
+   */
   async *walk(
     path: string,
+    onError?: (error: unknown) => void,
     known?: FileStat["kind"],
   ): AsyncGenerator<{ readonly path: string; readonly isLink: boolean }> {
     if (this.#tree.isIgnored(this.#bucket, path)) return;
     if (this.#turn.isOver) await this.#turn.rest();
     const kind = known ?? (await this.#stat(path))?.kind;
     if (kind !== "directory") return yield { path, isLink: kind === "symlink" };
-    for await (const entry of this.#tree.files.readDirectory(this.#absolute(path))) {
-      yield* this.walk(`${path}/${entry.name}`, entry.kind);
+    try {
+      for await (const entry of this.#tree.files.readDirectory(this.#absolute(path))) {
+        yield* this.walk(`${path}/${entry.name}`, onError, entry.kind);
+      }
+    } catch (error) {
+      if (onError === undefined) throw error;
+      onError(error);
     }
   }
 

@@ -3,7 +3,7 @@
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { narrowForMove } from "../../base/disk/acl.ts";
 import { applyUmask } from "../../base/disk/file_access.ts";
-import type { FileAccess } from "../../base/disk/files.ts";
+import { type FileAccess, ignoreDenied } from "../../base/disk/files.ts";
 import { look } from "../../base/disk/lookups.ts";
 import { parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
@@ -20,24 +20,35 @@ export async function copyFolders(
   from: KeyAddress,
   to: KeyAddress,
 ): Promise<void> {
-  const { files, tree } = context;
   const { bucket } = from;
   const turn = new TimeSlice();
   const waiting = [from.key];
   for (let key = waiting.pop(); key !== undefined; key = waiting.pop()) {
     if (turn.isOver) await turn.rest();
-    const path = entryToPath(key);
-    if (await look(() => tree.findFolder(bucket, path)) === undefined) continue;
+    const subfolders = await listSubfolders(context, { bucket, key }).catch(ignoreDenied);
+    if (subfolders === undefined) continue;
     const target = { ...to, key: to.key + key.slice(from.key.length) };
     // A move into the parent folder can create subfolders of its own source.
     const isInSource = to.bucket === bucket && target.key.startsWith(from.key);
     if (isInSource || !await copyFolder(context, { bucket, key }, target)) continue;
-    for await (const { name, kind } of files.readDirectory(tree.absolute(bucket, path))) {
-      const isFolder = kind === "directory" && !tree.isIgnored(bucket, `${path}/${name}`);
-      const prefix = isFolder ? directoryToPrefix(`${path}/${name}`) : undefined;
-      if (prefix?.endsWith("/")) waiting.push(prefix);
-    }
+    for (const prefix of subfolders) waiting.push(prefix);
   }
+}
+
+/** Returns the prefixes of a folder's direct subfolders, or undefined if the folder is missing. */
+async function listSubfolders(
+  { files, tree }: FileStoreContext,
+  { bucket, key }: KeyAddress,
+): Promise<string[] | undefined> {
+  const path = entryToPath(key);
+  if (await look(() => tree.findFolder(bucket, path)) === undefined) return undefined;
+  const prefixes: string[] = [];
+  for await (const { name, kind } of files.readDirectory(tree.absolute(bucket, path))) {
+    const isFolder = kind === "directory" && !tree.isIgnored(bucket, `${path}/${name}`);
+    const prefix = isFolder ? directoryToPrefix(`${path}/${name}`) : undefined;
+    if (prefix?.endsWith("/")) prefixes.push(prefix);
+  }
+  return prefixes;
 }
 
 /** Returns whether the new folder exists afterwards. An existing one keeps its access. */

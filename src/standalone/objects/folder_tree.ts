@@ -32,6 +32,7 @@ import { copyFolders } from "./copied_folders.ts";
 import { removeDeletedFolder } from "./deleted_folders.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { trackLinks } from "./moving_links.ts";
+import { listOtherEntries } from "./other_entries.ts";
 import { requireFolderNames } from "./owners_files.ts";
 import { linkBlob } from "./restored_blob.ts";
 import type { BucketRoot } from "../files/bucket_places.ts";
@@ -87,6 +88,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     link: (from, md5) => linkBlob(context, from, md5),
     removeFolder: (bucket, prefix) => removeDeletedFolder(context, bucket, prefix),
     copyFolders: (from, to) => copyFolders(context, from, to),
+    listOtherEntries: (folder, isHandled) => listOtherEntries(context, folder, isHandled),
     requireFolderNames: async ({ bucket, key }) =>
       await look(() => requireFolderNames(context, bucket, key)),
     trackLinks: (bucket, keys) => trackLinks(context, bucket, keys),

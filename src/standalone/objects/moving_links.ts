@@ -6,7 +6,7 @@
 
 import { posix } from "node:path";
 import { TimeSlice } from "../../base/async/concurrency.ts";
-import { isMissing } from "../../base/disk/files.ts";
+import { ignoreDenied, isMissing } from "../../base/disk/files.ts";
 import { parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -43,13 +43,12 @@ export async function trackLinks(
     const parent = posix.join(root, parentOf(start));
     if (await tree.run(bucket, findRealPath, parent) !== parent) continue;
     try {
-      for await (const { path, isLink } of entries.walk(start)) {
+      for await (const { path, isLink } of entries.walk(start, ignoreDenied)) {
         const content = isLink && await tree.run(bucket, readLink, `${root}/${path}`);
         if (content) links.add(`${root}/${path}`, content);
       }
     } catch (error) {
-      // The engine refuses to rename a folder that it cannot walk.
-      if (!isMissing(error) && !(error instanceof Deno.errors.PermissionDenied)) throw error;
+      if (!isMissing(error)) ignoreDenied(error);
     }
   }
   return links;

@@ -44,9 +44,9 @@ export interface Conflicts {
 }
 
 export interface MoveReport {
-  /** Each object once: `verified` if it has arrived, `leftOut` if it was skipped, or `failed`. */
+  /** Each entry once: `verified` if it has arrived, `leftOut` if it was skipped, or `failed`. */
   readonly account: AccountReport;
-  /** The sentences about names that remain public, and about links that could not be changed. */
+  /** The sentences about public names, entries that remain, and links that could not be changed. */
   readonly remarks: readonly string[];
 }
 

@@ -19,6 +19,7 @@ import {
   stateOf,
 } from "./assess_file.ts";
 import { isFolder, keysOf, type MoveReport, newKeyOf } from "./move_order.ts";
+import { NameList } from "./name_list.ts";
 import { movePublicAccess, protectDestination } from "./public_move.ts";
 import {
   assessSelected,
@@ -59,6 +60,10 @@ class MoveRun {
   readonly #account = new Account();
   /** The creation of each selected folder's new directories, once it has begun. */
   readonly #directories = new Map<string, Promise<void>>();
+  /** The fingerprints of the keys that were transferred one by one, with any outcome. */
+  readonly #handled = new Set<number>();
+  /** The entries that stay in the selected folders, and that no listing has shown. */
+  readonly #remaining = new NameList();
   readonly #turn = new TimeSlice();
 
   constructor(
@@ -84,23 +89,26 @@ class MoveRun {
       this.#plan.pending.has(fingerprintOf(key)) &&
       (object === undefined || object.meta.linkTarget !== undefined);
     const withLinks = rest.filter((entry) => this.#plan.withLinks.has(entry));
-    const handled = new Set<number>();
     for await (const selected of listSelected(this.#move, withLinks)) {
-      if (!isLink(selected)) continue;
-      handled.add(fingerprintOf(selected.key));
-      await this.#transfer(selected);
+      if (isLink(selected)) await this.#transfer(selected);
     }
     for await (const batch of inBatches(listSelected(this.#move, rest), CONCURRENT_FILES)) {
-      const files = batch.filter(({ key }) => !handled.has(fingerprintOf(key)));
+      const files = batch.filter(({ key }) => !this.#handled.has(fingerprintOf(key)));
       await allSettled(files.map((selected) => this.#transfer(selected)));
     }
-    for (const folder of rest.filter(isFolder)) await this.#finishFolder(folder);
+    for (const folder of rest.filter(isFolder)) {
+      await this.#finishFolder(folder);
+      await this.#countRemaining(folder);
+    }
     for (const _ of this.#plan.pending) {
       this.#account.add("failed", "An object", "Another client has removed it since the preview.");
     }
     const isOccupied = (key: string) => hasObjects(store, { bucket: order.bucket, key });
     const remarks = [
       ...await movePublicAccess(this.#move, isOccupied),
+      ...this.#remaining.count > 0
+        ? [`These entries remain only in the source: ${this.#remaining}.`]
+        : [],
       ...this.#describeBrokenLinks(),
     ];
     return { account: this.#account.toJSON(), remarks };
@@ -164,6 +172,7 @@ class MoveRun {
     const { pending, ownKeys } = this.#plan;
     const id = fingerprintOf(key);
     const approved = pending.get(id);
+    this.#handled.add(id);
     await this.#pause();
     if (approved === undefined) {
       if (!ownKeys.has(id)) this.#account.add("leftOut", key, "It was added after the preview.");
@@ -212,6 +221,19 @@ class MoveRun {
     }
     await this.#copyDirectories(key).then(() => this.#move.tree?.removeFolder(bucket, key))
       .catch((error) => this.#ignore(error));
+  }
+
+  /** Counts the entries that are not objects, such as a link to a folder or an unreadable folder. */
+  async #countRemaining(folder: string): Promise<void> {
+    const { order: { action, bucket }, tree } = this.#move;
+    const isHandled = (key: string): boolean =>
+      this.#handled.has(fingerprintOf(key)) || this.#plan.ownKeys.has(fingerprintOf(key));
+    for await (const entry of tree?.listOtherEntries({ bucket, key: folder }, isHandled) ?? []) {
+      await this.#pause();
+      if (entry.isSystem && action === "copy") continue;
+      this.#account.add("leftOut", entry.name, `It was left out, because ${entry.reason}.`);
+      this.#remaining.add(entry.name);
+    }
   }
 
   async #follow(key: string, newKey: string): Promise<void> {
