@@ -124,8 +124,8 @@ export function fingerprintOf(text: string): number {
 }
 
 /**
- * Returns the fingerprint of everything that the user has approved for an object. Its content counts
- * only if its new name is taken, because a file that keeps growing could otherwise never move.
+ * Returns the fingerprint of everything that the user has approved for an object. Its content
+ * counts only if its new name is taken, because a growing file could otherwise never move.
  */
 export function stateOf({ object, existing, concerns }: Assessment): number {
   return fingerprintOf(JSON.stringify([existing && [object.etag, existing.etag], concerns]));

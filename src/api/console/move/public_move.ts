@@ -147,7 +147,8 @@ export async function describePublicNames(moving: Moving, bucket: BucketInfo): P
   const until = "until the bucket's owner changes its policy.";
   return [
     readable.count > 0 &&
-    `The old name remains public: ${readable}. Anyone can read what is stored there later, ${until}`,
+    `The old name remains public: ${readable}. Anyone can read what is stored there ` +
+      `later, ${until}`,
     writable.count > 0 &&
     `The old name remains writable: ${writable}. Anyone can upload files there, ${until}`,
   ].flatMap((it) => it || []);

@@ -223,7 +223,7 @@ class MoveRun {
       .catch((error) => this.#ignore(error));
   }
 
-  /** Counts the entries that are not objects, such as a link to a folder or an unreadable folder. */
+  /** Counts the entries that are not objects, such as unreadable folders and links to folders. */
   async #countRemaining(folder: string): Promise<void> {
     const { order: { action, bucket }, tree } = this.#move;
     const isHandled = (key: string): boolean =>
