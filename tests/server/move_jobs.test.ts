@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { memberPolicy } from "../../src/api/access/member_users.ts";
 import { REREAD_MS } from "../../src/api/auth/keyring.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
-import { Store } from "../../src/store/store.ts";
+import { FileReconciler } from "../../src/standalone/objects/file_reconciler.ts";
 import { allow, endpointOf, makeUserAs, policy, TestUser } from "../support/clients/actions.ts";
 import { texts } from "../support/clients/s3_client.ts";
 import { ADMIN, startSource } from "../support/copies/whole_server.ts";
@@ -93,15 +93,20 @@ Deno.test("a move does exactly what was approved, and counts every file", async 
 
 Deno.test("a file that keeps growing is renamed, alone and with its folder", async () => {
   await using stack = new AsyncDisposableStack();
-  const { admin, create, folder, keys } = await start(stack);
+  const { admin, create, folder, keys, read } = await start(stack);
   create({ "live/a": "a", "live/log": "", "merged/b": "b" });
-  using log = Deno.openSync(`${folder}/live/log`, { append: true });
-  const grow = () => log.writeSync(new Uint8Array(1));
-  const { rename } = Store.prototype;
-  stack.defer(() => void (Store.prototype.rename = rename));
-  Store.prototype.rename = function (request) {
-    grow();
-    return rename.call(this, request);
+  const log = Deno.openSync(`${folder}/live/log`, { append: true });
+  let isWriting = true;
+  stack.defer(() => {
+    isWriting = false;
+    log.close();
+  });
+  const grow = () => isWriting && log.writeSync(new Uint8Array(1));
+  // The writer is so fast that the catalog never describes the whole file.
+  const { refresh } = FileReconciler.prototype;
+  stack.defer(() => void (FileReconciler.prototype.refresh = refresh));
+  FileReconciler.prototype.refresh = function (...target) {
+    return refresh.apply(this, target).finally(grow);
   };
   const renames = [["live/", "done/", 2], ["done/", "merged/", 2], ["merged/log", "log", 1]];
   for (const [from, to, files] of renames) {
@@ -112,6 +117,8 @@ Deno.test("a file that keeps growing is renamed, alone and with its folder", asy
   }
   assertEquals(await keys(), ["log", "merged/a", "merged/b"]);
   assertEquals(Deno.statSync(`${folder}/log`).ino, log.statSync().ino);
+  isWriting = false;
+  assertEquals((await read("/bkt/log")).length, log.statSync().size);
 });
 
 Deno.test("a bad order is refused, and changes nothing", async () => {

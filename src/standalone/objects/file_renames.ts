@@ -182,7 +182,7 @@ export class FileRenames {
       if (await look(() => tree.findFolder(bucket, move.from)) !== undefined) return move;
       const [first] = catalog.read.scanObjects(bucket, { from, isFromIncluded: true }, 1);
       if (first?.key.startsWith(from)) return undefined;
-    } else if (await this.#findRow(bucket, from) !== undefined) {
+    } else if (await this.#findRow(bucket, from, true) !== undefined) {
       const isFile = (path: string): boolean =>
         ["file", "symlink"].includes(tree.findEntry(bucket, path)?.kind ?? "");
       const path = await look(() =>
@@ -217,7 +217,7 @@ export class FileRenames {
     for (const move of moves) {
       for await (const { path, isLink } of entries.walk(move.from)) {
         const key = pathToKey(path)?.key;
-        const row = key === undefined ? undefined : await this.#findRow(bucket, key);
+        const row = key === undefined ? undefined : await this.#findRow(bucket, key, true);
         if (
           isLink && !rename.repairsLinks &&
           await entries.misleadsLink(whole, path, row !== undefined)
@@ -244,8 +244,9 @@ export class FileRenames {
     return { items: [...items.values()], blocked, obstacle };
   }
 
-  async #findRow(bucket: string, key: string): Promise<ObjectRow | undefined> {
-    const located = await this.#reconciler.find(bucket, key);
+  /** A source may keep growing, because its later bytes move with the file and are found there. */
+  async #findRow(bucket: string, key: string, isSource = false): Promise<ObjectRow | undefined> {
+    const located = await this.#reconciler.find(bucket, key, isSource);
     return located.kind === "absent" ? undefined : located.hot.row;
   }
 
