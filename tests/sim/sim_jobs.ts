@@ -106,9 +106,10 @@ export class SimJobs implements Disposable {
     const open = () => {
       const closing = new AbortController();
       return Promise.resolve({
-        url: TARGET.url,
+        kind: "bucket",
         signal: closing.signal,
         copy,
+        sharingLookups: (_keys, work) => work(),
         ping: () => Promise.resolve(),
         list: () => Promise.resolve({}),
         within: (_, work) => work,
