@@ -58,7 +58,7 @@ Deno.test("new times change no record, on the server or in its mirror", async ()
   }
   shiftAll(mirror, -3_600_000);
   const restore = ["restore", "--all", `--from=${mirror}`, `--data-dir=${temp.path}/new`];
-  const { code, output } = await runInProcess(["replication", ...restore]);
+  const { code, output } = await runInProcess([...restore, "--yes"]);
   assertEquals(code, 0, output);
   await using failover = await ScrubbedServer.start(mirror);
   assertEquals(await read(failover), records);

@@ -242,7 +242,8 @@ Deno.test("a shorter copy repairs a log, unless the later appends are damaged", 
   });
 
   await server.scrub();
-  await untilRepaired(server, 1);
+  // The copier finds the damage too, so a scrub that has read the old file can cause a second repair.
+  await server.untilDamaged("tail");
   await append("head", LARGE.length + SMALL.length, SMALL);
   const { bytes } = await server.send("GET", "/bkt/head");
   assertEquals(md5(bytes), md5(new Uint8Array([...LARGE, ...SMALL, ...SMALL])));

@@ -129,8 +129,8 @@ Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
 
   await using restored = await (async () => {
     const restoredDir = `${temp.path}/restored`;
-    const words = ["restore", "--all", `--from=${mirror}`, `--data-dir=${restoredDir}`];
-    assertMatch((await runInProcess(["replication", ...words])).output, /: no problems/);
+    const words = ["restore", "--all", "--yes", `--from=${mirror}`, `--data-dir=${restoredDir}`];
+    assertMatch((await runInProcess(words)).output, /: no problems/);
     return await Program.start({ dataDir: restoredDir, flags });
   })();
 

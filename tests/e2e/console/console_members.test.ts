@@ -188,7 +188,7 @@ Deno.test("console: members", { ignore: chromium === undefined }, async (t) => {
     await visit.sees("1 selected");
     assertEquals(await texts(".page-head .button, .toolbar .button"), [
       ...["Refresh", "More actions"],
-      ...["Download", "Copy", "Clear"],
+      ...["Download", "Share", "Copy", "Clear"],
     ]);
     await visit.press("Clear");
   });

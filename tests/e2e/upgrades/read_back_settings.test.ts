@@ -71,13 +71,13 @@ Deno.test("old settings read back as before, and new ones as sent", { ignore: !m
   assertEquals(await serve(undefined, old, read), released);
 
   const run = (...words) =>
-    runTool({ path: Deno.execPath() }, ["run", "-A", MAIN, "replication", ...words], {
+    runTool({ path: Deno.execPath() }, ["run", "-A", MAIN, ...words], {
       environment,
     });
   await Deno.mkdir(mirror);
   const asSent = await serve(undefined, current, async (url) => {
     const answers = await writeAndRead(url);
-    await run("add", "--all", `--to=${mirror}`, `--port=${new URL(url).port}`);
+    await run("replication", "add", "--all", `--to=${mirror}`, `--port=${new URL(url).port}`);
     const { status } = clientOf(url, DEFAULT_KEYS);
     await until(async () => (await status()).serverTargets[0].state === "current", "the mirror");
     return answers;
@@ -85,7 +85,7 @@ Deno.test("old settings read back as before, and new ones as sent", { ignore: !m
   for (const [at, answer] of asSent.entries()) assertNotEquals(answer, released[at]);
 
   const restored = `${temp.path}/restored`;
-  await run("restore", "--all", `--from=${mirror}`, `--data-dir=${restored}`);
+  await run("restore", "--all", "--yes", `--from=${mirror}`, `--data-dir=${restored}`);
   assertEquals(await serve(undefined, restored, read), asSent);
   assertEquals(await serve(undefined, current, read), asSent);
 });
