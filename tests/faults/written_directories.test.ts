@@ -203,7 +203,7 @@ Deno.test("a folder, a mirror and a backup work on exFAT that is mounted for ano
         );
       }
     }
-    await expectStatus(server.url, "nothing needs attention");
+    await expectStatus(server.url, "nothing has failed");
     await server.stop();
     assertMatch(server.output.stdout + server.output.stderr, /other users can read the mirror/);
   }
