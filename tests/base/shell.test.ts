@@ -23,7 +23,7 @@ Deno.test(
   "the advice for a removed file can be pasted",
   { ignore: Deno.build.os === "windows" },
   () => {
-    const [, command] = /(zs3 .*) recovers it/.exec(explainRemoved(`photos/${AWKWARD}`));
+    const [, command] = /(zs3 .*) recovers it/.exec(explainRemoved(`photos/${AWKWARD}`).message);
     assertEquals(splitInShell(command), ["zs3", "restore", `photos/${AWKWARD}`]);
   },
 );

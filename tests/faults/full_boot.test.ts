@@ -100,9 +100,6 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
   const { fill, file } = fillDisk(disk.path);
   using log = file;
 
-  // Only the ballast or a killed server's log has room for deletions, and the last release has no
-  // ballast.
-  const canDelete = !isUpgrade || signal === "SIGKILL";
   const kept = [...SMALL];
   const serve = async (program, deletions) => {
     using client = new ObjectClient(program);
@@ -114,9 +111,9 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
     const problems = await assertStatusAgrees(program, "disk-space");
     assertStringIncludes(JSON.stringify(problems), `the disk that holds ${dataDir} is 100% full`);
     for (const key of kept.slice(0, deletions)) {
-      assertEquals(await client.delete("files", key), canDelete ? "ok" : "StorageFull", key);
-      assertEquals(await client.get("files", key), canDelete ? "NoSuchKey" : bodyOf(key));
-      if (canDelete) kept.shift();
+      assertEquals(await client.delete("files", key), "ok", key);
+      assertEquals(await client.get("files", key), "NoSuchKey");
+      kept.shift();
       fill();
     }
   };
@@ -131,16 +128,6 @@ async function bootOnFullDisk({ kind, signal, isUpgrade }) {
     if (signal === "SIGTERM") assertEquals(code, 0, stderr);
   }
   fill();
-  if (!canDelete) {
-    const words = [
-      `--data-dir=${dataDir}`,
-      "--host=127.0.0.1",
-      "--port=0",
-      "--buckets=rec:size=9M",
-    ];
-    const { stderr } = await runProgram(words, {}, UNPRIVILEGED);
-    assertStringIncludes(stderr, `the disk that holds ${dataDir} is full: free some space`);
-  }
   await using program = await start();
   await serve(program, 5);
 

@@ -18,7 +18,8 @@ Deno.test("versions that were dropped stay counted if their key is then overwrit
   const options = {
     dropsPath: `${temp.path}/drops`,
     onDropped() {},
-    openFiles: new Set(),
+    isRecorder: () => true,
+    openFiles: { has: () => false, isRecent: () => false },
     timers: systemTimers,
     clock: systemTimers,
     table: { flush() {}, find: () => use, oldest: (after) => (after ? [] : [use]).values() },

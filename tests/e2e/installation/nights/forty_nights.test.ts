@@ -55,12 +55,12 @@ function findUnexplained(row: Installation, incidents: readonly Incident[]): Inc
 }
 
 /**
- * The backup cannot foresee a clean-up. Nor can its first run know the daily change, so that run's
- * `--link` states how much may change, which `backup_room` tests.
+ * The backup cannot foresee a clean-up. Before the third night it cannot tell one from a daily
+ * change, so its `--link` states how much may change, which `backup_room` tests.
  */
 function findShortLivedAdvice(row: Installation, incidents: readonly Incident[]): Incident[] {
   const advice = incidents.filter(({ night, text }) =>
-    text.startsWith("backup advised") && !(night === 1 && text === "backup advised: --link")
+    text.startsWith("backup advised") && !(night <= 2 && text === "backup advised: --link")
   );
   if (row.data === "cleaned up") return advice.slice(3);
   return advice.filter(({ night }, index) => advice[index + 1]?.night <= night + 10);
