@@ -33,7 +33,8 @@ Deno.test("a command verifies the certificate of a remote server", {
 }, async () => {
   const { authority, certificate, privateKey } = makeCertificate();
   setDefaultCACertificates([authority]);
-  assertEquals(await askRemote(certificate, privateKey), { status: 200, text: "answer" });
+  const { status, text } = await askRemote(certificate, privateKey);
+  assertEquals([status, text], [200, "answer"]);
 
   // Another CA with the same name issues a certificate without extensions (X.509 version 1).
   await using temp = await TempDir.make();
