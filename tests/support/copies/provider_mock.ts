@@ -68,7 +68,9 @@ export async function startProviderMock(
       .then(({ status, headers, body }) => {
         const isSized = incoming.method === "HEAD" || !("content-length" in headers);
         const length = isSized ? {} : { "content-length": body.length };
-        outgoing.writeHead(status, { ...headers, ...length }).end(body);
+        // The runtime's own header ignores a simulated clock, and would dispute the client's time.
+        const date = new Date().toUTCString();
+        outgoing.writeHead(status, { ...headers, ...length, date }).end(body);
       }).finally(() => running.delete(work));
     running.add(work);
   });
