@@ -94,6 +94,9 @@ export function findLongestKeep(
   return undefined;
 }
 
+/** The factor between two amounts that `findDailyRoom` tries, and so its precision. */
+const ROOM_STEP = 0.7;
+
 /** Returns how much a nightly job can drop or replace in each run, rounded down. */
 export function findDailyRoom(
   need: BackupNeed,
@@ -101,7 +104,7 @@ export function findDailyRoom(
   keepMs: number | undefined,
 ): number {
   let bytes = space.freeBytes;
-  while (bytes > 0 && !fitsLater(need, space, keepMs, bytes)) bytes = Math.floor(bytes * 0.7);
+  while (bytes > 0 && !fitsLater(need, space, keepMs, bytes)) bytes = Math.floor(bytes * ROOM_STEP);
   return bytes;
 }
 

@@ -107,6 +107,10 @@ export class Recorder {
     const plan: Removable[] = [];
     const recent: Removable[] = [];
     let plannedBytes = 0;
+    const add = (removable: Removable): void => {
+      plan.push(removable);
+      plannedBytes += removable.use.bytes;
+    };
     let after: Use | undefined;
     for (let corrections = 0; plannedBytes < findBytes(); await nextTurn()) {
       await table.flush();
@@ -124,15 +128,13 @@ export class Recorder {
         return { ...candidate, hold, check };
       }));
       for (const each of examined.filter((each) => !isInFlight(each))) {
-        const isRecent = eviction.isRecentFile(each);
-        (isRecent ? recent : plan).push(each);
-        if (!isRecent) plannedBytes += each.use.bytes;
+        if (eviction.isRecentFile(each)) recent.push(each);
+        else add(each);
       }
     }
     for (const each of recent) {
       if (plannedBytes >= findBytes()) break;
-      plan.push(each);
-      plannedBytes += each.use.bytes;
+      add(each);
     }
     return plan;
   }

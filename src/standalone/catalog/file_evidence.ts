@@ -78,5 +78,5 @@ export function isUnchangedOrGrown(before: FileStat, now: FileStat): boolean {
 
 /** Returns the ctime. Deno reports its whole seconds, so an mtime in that second is more exact. */
 export function findChangedMs({ ctimeMs, mtimeMs }: FileStat): number | undefined {
-  return ctimeMs && Math.max(ctimeMs, Math.min(mtimeMs, ctimeMs + 999));
+  return ctimeMs && Math.max(ctimeMs, Math.min(mtimeMs, ctimeMs + CTIME_STEP_MS - 1));
 }
