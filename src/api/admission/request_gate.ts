@@ -1,5 +1,6 @@
 /** Implements admission control, the first step of handling a request. */
 
+import { notePoll } from "../../base/async/batch_slices.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
@@ -34,6 +35,7 @@ export class RequestGate {
   }
 
   readonly handle: Handler = (request, info) => {
+    notePoll();
     if (this.#isClosing) return Promise.resolve(refuse(request, "ServiceUnavailable"));
     if (!this.#requests.hasCapacity() && !isExemptFromLimit(request)) {
       return Promise.resolve(refuse(request, "SlowDown"));

@@ -5,6 +5,11 @@
 export class KeyedQueue {
   readonly #last = new Map<string, Promise<unknown>>();
 
+  /** The number of keys that have a task. */
+  get size(): number {
+    return this.#last.size;
+  }
+
   async run<T>(key: string, work: () => Promise<T>): Promise<T> {
     const previous = this.#last.get(key);
     const running = previous === undefined ? work() : previous.then(work, work);

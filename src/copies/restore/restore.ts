@@ -26,7 +26,8 @@ import {
   type Task,
   type Writer,
 } from "./plan/task.ts";
-import { allSettled, pollIfDue } from "../../base/async/concurrency.ts";
+import { inBatchSlice } from "../../base/async/batch_slices.ts";
+import { allSettled } from "../../base/async/concurrency.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { joinPhrases, type Phrase } from "../../base/marks.ts";
 import type { ImportTotals } from "../import/import_report.ts";
@@ -312,10 +313,9 @@ export async function visitKeys<Item>(
   await allSettled(Array.from({ length: COMMITTING_MAX }, async () => {
     for await (const item of shared) {
       using slot = await slots.acquire(1);
-      await pollIfDue(); // Unchanged keys need no I/O, and would keep other requests waiting.
       // The keys that wait for a slot would otherwise each run into the same outage.
       if (hasFailed) return;
-      await visit(item, slot).catch((error) => {
+      await inBatchSlice(() => visit(item, slot)).catch((error) => {
         hasFailed = true;
         throw error;
       });

@@ -48,6 +48,7 @@ import type { FileReconciler } from "./file_reconciler.ts";
 import { recordUnhashed } from "./growing_files.ts";
 import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
+import { inBatchSlice } from "../../base/async/batch_slices.ts";
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
 import { askEach, look } from "../../base/disk/lookups.ts";
@@ -270,7 +271,7 @@ export class FileListing {
     const changed = [...await this.#changedFiles(bucket, found, query), ...missing]
       .filter((it) => !unreadable.has(it.key) && !(!awaitsHash(it, query) && isRecentEnough(it)));
     let unread = PAGE_HASH_BYTES_MAX;
-    await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
+    const refresh = async ({ key, size }: ListedObject): Promise<void> => {
       unread -= size;
       try {
         const mayRead = unread >= 0 && !deferred.has(key);
@@ -284,7 +285,8 @@ export class FileListing {
         unreadable.add(key);
         this.#context.tree.skipped.note(bucket, keyToPath(key));
       }
-    });
+    };
+    await eachLimited(changed, REFRESH_CONCURRENCY, (it) => inBatchSlice(() => refresh(it)));
     return changed.length === 0;
   }
 
