@@ -3,6 +3,7 @@
  * compares the key's file with its row and records external changes in the catalog.
  */
 
+import { inBatchSlice } from "../base/async/batch_slices.ts";
 import { pollIfDue } from "../base/async/concurrency.ts";
 import { KeyedQueue } from "../base/async/keyed_queue.ts";
 import { listConflictProblems } from "./journal/replaced_content.ts";
@@ -86,6 +87,8 @@ import { DiskStalled } from "../base/disk/disk_channel.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
+/** The concurrent changes of served folders that form a batch. Fewer delay no other request. */
+const BATCH_KEYS_MIN = 16;
 
 export class FileIndex implements KeyIndex<FileBlob> {
   readonly indexer: Indexer;
@@ -275,7 +278,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
       if (isUseful) await tree.disks.prefetchFile(bucket, key, READ_WHOLE_BYTES_MAX);
     }
     const revision = read.revisionOf(bucket, key);
-    let located = await look(() => disk.measure(0, () => this.#reconciler.locate(bucket, key)));
+    const locate = () => tree.inBatch(() => this.#reconciler.locate(bucket, key));
+    let located = await look(() => disk.measure(0, locate));
     if (located.kind === "stale") located = await this.#reconciler.find(bucket, key, true);
     if (located.kind !== "absent") {
       const { hot: { info: recorded }, linkTarget } = located;
@@ -332,7 +336,11 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const { catalog, tree, watches } = this.#context;
     watches.noteWrite(target);
     const { bucket, key } = target;
-    const commit = () => changeKey(this.#changing, target, rule, cause);
+    const run = () => changeKey(this.#changing, target, rule, cause);
+    const commit = () =>
+      this.#servedChanges.size >= BATCH_KEYS_MIN && tree.places.folders.has(bucket)
+        ? inBatchSlice(run)
+        : run();
     const isCold = () =>
       tree.disks.of(bucket).state === "slow" && catalog.read.findObject(bucket, key) !== undefined;
     const apply = () => isCold() ? tree.disks.prefetchFile(bucket, key, 0).then(commit) : commit();

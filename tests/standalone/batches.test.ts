@@ -175,6 +175,36 @@ function assertAtMost(cost: Record<string, number>, limits: Record<string, numbe
   assert(Object.keys(limits).every((it) => cost[it] <= limits[it]), JSON.stringify(cost));
 }
 
+Deno.test("the lookups of a batch share one check of the marker", async () => {
+  await using world = await openWorld();
+  let checks = 0;
+  world.before = (_call, path) => checks += Number(String(path).endsWith(`/bucket-${BUCKET}`));
+  const found = await Promise.all(KEYS.map((key) => world.store.index.find(at(`${key}.absent`))));
+  assertEquals(found.filter(Boolean), []);
+  assertEquals(checks, 1);
+});
+
+Deno.test("no file counts as removed if its disk leaves during a batch of lookups", async () => {
+  await using world = await openWorld();
+  const { root, folder, store } = world;
+  interrupt(world, (_call, path) => path === `${folder}/${MIDDLE}`, () => {
+    Deno.renameSync(folder, `${root}/unplugged`);
+    Deno.mkdirSync(folder);
+  });
+  const findAll = () =>
+    Promise.all(
+      KEYS.map((key) =>
+        store.index.find(at(key)).then((it) => it?.info.etag ?? "absent", ({ code }) => code)
+      ),
+    );
+  const refusals = (await findAll()).filter((it) => it !== world.infos[0].etag);
+  assertEquals(new Set(refusals), new Set(["ServiceUnavailable"]));
+  Deno.removeSync(folder);
+  Deno.renameSync(`${root}/unplugged`, folder);
+  const versions = await Promise.all(KEYS.map((key) => store.index.find(at(key))));
+  assertEquals(versions.map((it) => it.info.modifiedMs), world.infos.map((it) => it.modifiedMs));
+});
+
 Deno.test("a deletion and its undoing need few operations for each file", POSIX_ONLY, async () => {
   await using served = await openWorld();
   await using mirror = await openWorld(false);
@@ -187,9 +217,9 @@ Deno.test("a deletion and its undoing need few operations for each file", POSIX_
     await mirror.store.delete(at(key));
   };
   const deleted = await measure(served, () => changeAll((key) => store.delete(at(key))));
-  assertAtMost(deleted, { calls: 35, waits: 1.25 });
+  assertAtMost(deleted, { calls: 28, waits: 1.25 });
   // A key waits only for the fsync of its record, and for the unlink of its file.
-  assertAtMost(await measure(mirror, () => changeAll(follow)), { calls: 50, waits: 2.9 });
+  assertAtMost(await measure(mirror, () => changeAll(follow)), { calls: 45, waits: 2.9 });
 
   const reader = await openCopyReader(past, true);
   const bucket = await store.findBucket(BUCKET);
@@ -204,5 +234,5 @@ Deno.test("a deletion and its undoing need few operations for each file", POSIX_
   assertEquals(restore.account.toJSON().verified, KEYS.length);
   assertEquals(Number(Deno.statSync(`${served.folder}/${MIDDLE}`).mtime), 1_234);
   assertEquals(await readText(store, MIDDLE), "old");
-  assertAtMost(undone, { calls: 58, waits: 1.9 });
+  assertAtMost(undone, { calls: 55, waits: 1.9 });
 });

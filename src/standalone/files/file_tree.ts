@@ -8,6 +8,7 @@
  */
 
 import type { Clock } from "../../base/async/clock.ts";
+import { BatchFacts } from "../../base/disk/batch_facts.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type DiskNames, isPortableName, probeDiskNames } from "../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
@@ -112,6 +113,9 @@ export class FileTree {
   readonly #readable: VerifiedFolders;
   readonly #writable: VerifiedFolders;
   readonly #deep: DeepFolders;
+  /** The status of directories by their paths, and of marked buckets by their names. */
+  readonly #facts = new BatchFacts<FileStat>();
+  #isInBatch = false;
   /** The cached results of `diskNamesOf`. */
   readonly #bucketDiskNames = new Map<string, DiskNames>();
 
@@ -161,6 +165,34 @@ export class FileTree {
     if (!this.disks.isAsked(bucket)) return;
     const files = keys.flatMap((key) => [["findFile", key], ["findRecorded", key]] as const);
     this.disks.expect(bucket, [["findBucket"], ...files]);
+  }
+
+  /**
+   * Runs synchronous lookups that share their checks of markers and folders with the other keys of
+   * a batch. Files are still examined each time. A shared status shows no later change of times.
+   */
+  inBatch<T>(work: () => T): T {
+    const wasInBatch = this.#isInBatch;
+    this.#isInBatch = true;
+    try {
+      return work();
+    } finally {
+      this.#isInBatch = wasInBatch;
+    }
+  }
+
+  /** Makes the next lookups check again, as they must before a file changes or counts as removed. */
+  forgetBatch(): void {
+    this.#facts.forget();
+  }
+
+  /** Works like `Files.statExpected` for an absolute path that is expected to be a directory. */
+  statFolder(path: string): FileStat | undefined {
+    if (!this.#isInBatch) return this.files.statExpected(path);
+    let stat: FileStat | undefined;
+    const establish = () =>
+      (stat = this.files.statExpected(path))?.kind === "directory" ? stat : undefined;
+    return this.#facts.find(path, establish) ?? stat;
   }
 
   bucketPath(bucket: string): string {
@@ -227,6 +259,11 @@ export class FileTree {
       if (found !== undefined) this.disks.noteDevice(bucket, found.dev);
       return found;
     }
+    if (!this.#isInBatch) return this.#findBucket(bucket);
+    return this.#facts.find(bucket, () => this.#findBucket(bucket));
+  }
+
+  #findBucket(bucket: string): FileStat | undefined {
     try {
       const found = this.findFolder(bucket, "");
       if (found !== undefined) this.disks.noteDevice(bucket, found.dev);
@@ -394,12 +431,12 @@ export class FileTree {
     if (isFolded && !this.names.has(this.dataDir, bucket)) return undefined;
     let folder = this.bucketPath(bucket);
     if (isDeep(path) && this.isExact(bucket)) return this.#deep.follow(folder, path);
-    let stat = this.files.statExpected(folder);
+    let stat = this.statFolder(folder);
     for (const name of path === "" ? [] : path.split("/")) {
       if (stat?.kind !== "directory") break;
       if (!this.isExact(bucket) && !this.names.has(folder, name)) return undefined;
       folder += `/${name}`;
-      stat = this.files.statExpected(folder);
+      stat = this.statFolder(folder);
     }
     return stat;
   }

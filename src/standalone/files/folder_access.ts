@@ -57,12 +57,13 @@ export function makeKeyFolder(tree: FileTree, bucket: string, path: string): voi
 /** Returns whether a new file of the key would get more rights than the umask gives. */
 export function isInSharedFolder(tree: FileTree, { bucket, key }: KeyAddress): boolean {
   return tree.places.folders.has(bucket) &&
-    isShared(tree, bucket, parentOf(newFilePath(tree, bucket, keyToPath(key))));
+    tree.inBatch(() => isShared(tree, bucket, parentOf(newFilePath(tree, bucket, keyToPath(key)))));
 }
 
-function isShared({ files, places }: FileTree, bucket: string, folder: string): boolean {
+function isShared(tree: FileTree, bucket: string, folder: string): boolean {
+  const { files, places } = tree;
   // The mode rules out most folders without a read of their ACLs.
-  const mayBeShared = places.folders.has(bucket) && (files.stat(folder)?.mode ?? 0) & SETGID;
+  const mayBeShared = places.folders.has(bucket) && (tree.statFolder(folder)?.mode ?? 0) & SETGID;
   const access = mayBeShared ? files.findAccess(folder) : undefined;
   return access !== undefined && isSharedByGroup(access);
 }
@@ -90,7 +91,7 @@ export function newFilePath(tree: FileTree, bucket: string, path: string): strin
   if (isDeep(own) && tree.findFolder(bucket, own)) return `${root}/${own}/${NEW_FILE}`;
   let folder = root;
   for (const parent of parentsOf(path)) {
-    if (tree.files.statExpected(`${root}/${parent}`)?.kind !== "directory") break;
+    if (tree.statFolder(`${root}/${parent}`)?.kind !== "directory") break;
     folder = `${root}/${parent}`;
   }
   return `${folder}/${NEW_FILE}`;

@@ -102,7 +102,7 @@ function isLinkable(tree: FileTree, bucket: string, key: string, probe: string):
 
 function findInnermostFolder(tree: FileTree, bucket: string, path: string): FileStat | undefined {
   const root = tree.bucketPath(bucket);
-  let found = tree.files.statExpected(join(root, parentOf(path)));
+  let found = tree.statFolder(join(root, parentOf(path)));
   for (const parent of found?.kind === "directory" ? [] : ["", ...parentsOf(path)]) {
     const stat = tree.files.stat(join(root, parent), true);
     if (stat?.kind !== "directory") break;

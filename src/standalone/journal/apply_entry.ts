@@ -69,8 +69,10 @@ export function materialize(
   parts: JournaledFiles,
   neighborOf: FindNeighbor,
 ): TreeChange {
+  // Another program can swap in a link between any two entries, so each checks its path once.
+  parts.tree.forgetBatch();
   try {
-    return applyUnlessOverruled(entry, parts, neighborOf);
+    return parts.tree.inBatch(() => applyUnlessOverruled(entry, parts, neighborOf));
   } catch (error) {
     if (entry.baseline === undefined || parts.isSnapshot) throw error;
     if (!isProtection(parts.tree, entry.bucket, error)) throw error;
@@ -82,6 +84,8 @@ export function materialize(
     const touched = isOnlyCopy ? saveReplacedContent(entry, { winner: "file" }, parts) : [];
     entry.withdrawal = "denied";
     return { ...dropped(entry), touched };
+  } finally {
+    parts.tree.forgetBatch(); // The entry may have removed folders.
   }
 }
 

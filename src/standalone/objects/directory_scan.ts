@@ -9,10 +9,12 @@
  * followed_directories.ts knows which names have changed.
  */
 
+import { inBatchSlice } from "../../base/async/batch_slices.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { CatalogChange } from "../catalog/catalog.ts";
 import type { DirectoryRow, TextRange } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
+import { BatchFacts } from "../../base/disk/batch_facts.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { isWithin } from "../../base/disk/paths.ts";
 import { backdateFolder } from "../files/file_steps.ts";
@@ -34,7 +36,7 @@ import type { FileReconciler } from "./file_reconciler.ts";
 import { FollowedDirectories } from "./followed_directories.ts";
 import { keepsFolderTimes } from "./folder_times.ts";
 import { checkSwapped } from "./swapped_folders.ts";
-import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { eachLimited, yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { COARSEST_DISK_CLOCK_MS } from "../files/folder_names.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { askEach, look } from "../../base/disk/lookups.ts";
@@ -43,6 +45,8 @@ import { askEach, look } from "../../base/disk/lookups.ts";
 export const SCAN_WINDOWS = { listing: 2048, indexing: 50_000 };
 /** The number of entries from which a directory that changes is followed. */
 const FOLLOWED_ENTRIES_MIN = 500;
+/** The new files that one transaction records. Several such transactions share a commit. */
+const ADDED_ROWS_MAX = 125;
 
 /** The state of a directory whose scan has begun and is not complete. */
 interface Progress {
@@ -67,6 +71,8 @@ export class DirectoryScan implements Disposable {
   readonly #scanning = new Map<string, Promise<KeyRange | undefined>>();
   /** Admits one large window at a time, because each takes up to 30 MB. */
   readonly #largeWindows = new Semaphore(1);
+  /** The inodes of the directories above the keys that are being changed. */
+  readonly #inodes = new BatchFacts<number>();
 
   constructor(context: FileStoreContext, reconciler: FileReconciler) {
     this.#context = context;
@@ -173,7 +179,8 @@ export class DirectoryScan implements Disposable {
   invalidateMoved(bucket: string, key: string): Promise<void> | undefined {
     const { catalog, tree } = this.#context;
     const moved = askEach(directoriesOf(keyToPath(key)).slice(1), ({ path, prefix }) => {
-      const ino = tree.findFolderState(bucket, path)?.ino ?? null;
+      const findInode = () => tree.findFolderState(bucket, path)?.ino ?? undefined;
+      const ino = this.#inodes.find(`${bucket}/${path}`, findInode) ?? null;
       const known = catalog.read.findDirectory(bucket, prefix)?.ino ?? null;
       return ino === known ? [] : [{ prefix, path, ino }];
     }).flat();
@@ -366,14 +373,15 @@ export class DirectoryScan implements Disposable {
     for (const path of foreign) this.#followed.doubt(bucket, path);
     const add = async (keys: readonly string[], found: FoundEntries["folders"]) => {
       signal?.throwIfAborted();
-      await this.#reconciler.transact(bucket, keys, (change) => {
+      const addRows = (change: CatalogChange): void => {
         buckets.require(bucket);
         for (const key of keys) this.#addRow(change, bucket, key);
         for (const { prefix, path } of found) change.addDirectory(bucket, prefix, path);
-      });
-      if (keys.length + found.length === RESCAN_BATCH) await yieldToEventLoop();
+      };
+      await inBatchSlice(() => this.#reconciler.transact(bucket, keys, addRows));
     };
-    for (const batch of tree.disks.split(bucket, keys)) await add(batch, []);
+    const batches = [...tree.disks.split(bucket, keys, ADDED_ROWS_MAX)];
+    await eachLimited(batches, RESCAN_BATCH / ADDED_ROWS_MAX, (batch) => add(batch, []));
     for (const batch of tree.disks.split(bucket, folders)) await add([], batch);
   }
 

@@ -64,7 +64,7 @@ export class FileBuckets {
     const { catalog, folders, tree } = this.#context;
     tree.disks.of(name); // A listening worker forwards the request for an extra disk.
     const row = catalog.read.findBucket(name);
-    const isThere = folders.exists(name);
+    const isThere = tree.inBatch(() => folders.exists(name));
     if (!isThere || catalog.file.wasGone) catalog.file.requireInPlace();
     if (isThere) folders.noteFound(name);
     else if (row === undefined && !tree.places.folders.has(name)) return undefined;

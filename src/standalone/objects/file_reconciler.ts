@@ -19,6 +19,7 @@ import type { HotObject } from "../catalog/hot_objects.ts";
 import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
+import { missingBucket } from "../../store/find_object.ts";
 import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { objectId } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
@@ -126,7 +127,7 @@ export class FileReconciler implements Disposable {
     const { catalog, tree } = this.#context;
     return await look(() => {
       tree.expectKeys(bucket, keys);
-      return catalog.transact(apply);
+      return catalog.transact((change) => tree.inBatch(() => apply(change)));
     });
   }
 
@@ -268,7 +269,7 @@ export class FileReconciler implements Disposable {
     const facts = isNew ? await this.#describe(bucket, key, found, mayRead) : undefined;
     return await this.transact(bucket, [key], (change) => {
       if (this.locateIn(change, bucket, key) !== "stale") return false;
-      this.#context.folders.require(bucket);
+      if (!this.#context.folders.exists(bucket)) throw missingBucket();
       const now = tree.findFile(bucket, key);
       if (now === undefined) this.noteMissing(change, bucket, key);
       else if (!isNew) this.noteFound(change, bucket, key, now.stat);
@@ -545,7 +546,8 @@ export class FileReconciler implements Disposable {
       timeMs,
       get versionId(): string {
         if (isDiscovered && old.version !== null) return old.version;
-        const idMs = Math.min(timeMs, isUnmet && findChangedMs(stat) || timeMs);
+        const changedMs = isUnmet ? findChangedMs(stat) : undefined;
+        const idMs = changedMs ? Math.min(changedMs, timeMs) : timeMs;
         return newVersionId(idMs, old?.version ?? change.findLastVersion(bucket, key)?.id, random);
       },
     };

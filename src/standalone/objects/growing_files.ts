@@ -22,7 +22,7 @@ export async function recordUnhashed(
   { bucket, key }: KeyAddress,
 ): Promise<number | undefined> {
   const findStat = (row: ObjectRow | undefined): FileStat | undefined => {
-    const stat = row && tree.findFile(bucket, key)?.stat;
+    const stat = row && tree.findRecorded(bucket, key, undefined)?.stat;
     if (row === undefined || stat === undefined || stat.size <= BUSY_FILE_BYTES_MIN) return;
     // Only a hash tells an edit that keeps the size from a new time, or from damage.
     const isChanged = row.etag === null || row.size !== stat.size;

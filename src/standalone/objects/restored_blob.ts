@@ -74,7 +74,7 @@ function setWantedAccess(
 /** Creates the directory of a temp file. */
 function prepareTemp(tree: FileTree, temp: string): void {
   // Creating an existing directory throws internally, which costs more than a lookup.
-  const folder = tree.files.stat(parentOf(tree.temps.path(temp)));
+  const folder = tree.inBatch(() => tree.statFolder(parentOf(tree.temps.path(temp))));
   if (folder?.kind !== "directory") tree.temps.makeFolder(temp);
 }
 

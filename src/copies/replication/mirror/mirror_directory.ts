@@ -5,6 +5,7 @@
  */
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import { BatchFacts } from "../../../base/disk/batch_facts.ts";
 import { catalogPath } from "../../../base/disk/data_dir.ts";
 import { hasDamagedPage } from "../../../base/disk/database_damage.ts";
 import { findDevice, findSpace } from "../../../base/disk/disk_usage.ts";
@@ -244,17 +245,17 @@ const LOOKUPS: readonly string[] = ["stat", "statExpected", "findAccess", "findD
  * empty mount point, where it must neither write nor conclude that its files were deleted.
  */
 function guardFiles(check: (needsMark: boolean) => void): Files {
-  /** Whether the mark has been seen in this synchronous series of operations. */
-  let isChecked = false;
+  const batch = new BatchFacts<true>();
+  const checkMark = (): true => {
+    check(true);
+    return true;
+  };
   const guarded = Object.entries(diskFiles).map(([name, operation]) => {
     if (typeof operation !== "function") return [name, operation];
     const isLookup = LOOKUPS.includes(name);
     const run = (...values: unknown[]): unknown => {
-      check(!isLookup && !isChecked);
-      if (!isLookup && !isChecked) {
-        isChecked = true;
-        queueMicrotask(() => isChecked = false);
-      }
+      check(false);
+      if (!isLookup) batch.find("the mark", checkMark);
       const result = operation(...values);
       const isHint = name === "stat" && values[1] === true; // Its miss proves nothing.
       if (isLookup && result === undefined && !isHint) check(true);

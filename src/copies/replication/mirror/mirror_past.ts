@@ -1,10 +1,12 @@
 /** Stores the past of a mirror's buckets in `.past/BUCKET/CREATED/`. */
 
 import { Buffer } from "node:buffer";
+import { BatchFacts } from "../../../base/disk/batch_facts.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 import {
   diskFiles,
   type Files,
+  type FileStat,
   isUnreadable,
   READ_BUFFER_BYTES,
 } from "../../../base/disk/files.ts";
@@ -168,6 +170,7 @@ export class MirrorPast implements PastStorage {
   readonly #bucket: BucketId;
   readonly #mirrorPath: string;
   readonly #lost = new Set<string>();
+  readonly #folders = new BatchFacts<FileStat>();
 
   constructor(
     { store, files, folderSyncs = new FolderSyncs(files) }: OpenMirror,
@@ -420,7 +423,7 @@ export class MirrorPast implements PastStorage {
   }
 
   async #makeFolder(path: string): Promise<void> {
-    if (this.#files.stat(path) !== undefined) return;
+    if (this.#folders.find(path, () => this.#files.stat(path)) !== undefined) return;
     await this.#makeFolder(parentOf(path));
     this.#files.makeDirectory(path, PRIVATE_FOLDER);
     await this.#syncName(path);
