@@ -100,7 +100,9 @@ Deno.test("a long bucket policy does not limit how many events a subscriber rece
     ?.pipeThrough(new TextDecoderStream()).getReader();
   for (let n = 0; n < 100; n++) {
     await send("PUT", `/bkt/${n}`, { body: "1" });
-    assertMatch((await lines?.read())?.value ?? "", new RegExp(`"bkt/${n}"`));
+    let line = " "; // The server sends a space to keep an idle connection alive.
+    while (line === " ") line = (await lines?.read())?.value ?? "";
+    assertMatch(line, new RegExp(`"bkt/${n}"`));
   }
   await lines?.cancel();
 });
