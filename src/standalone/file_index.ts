@@ -3,7 +3,7 @@
  * compares the key's file with its row and records external changes in the catalog.
  */
 
-import { inBatchSlice } from "../base/async/batch_slices.ts";
+import { inTimeSlice } from "../base/async/batch_slices.ts";
 import { pollIfDue } from "../base/async/concurrency.ts";
 import { KeyedQueue } from "../base/async/keyed_queue.ts";
 import { listConflictProblems } from "./journal/replaced_content.ts";
@@ -87,7 +87,7 @@ import { DiskStalled } from "../base/disk/disk_channel.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
-/** The concurrent changes of served folders that form a batch. Fewer delay no other request. */
+/** The number of concurrent changes in served folders from which they take time slices. */
 const BATCH_KEYS_MIN = 16;
 
 export class FileIndex implements KeyIndex<FileBlob> {
@@ -339,7 +339,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const run = () => changeKey(this.#changing, target, rule, cause);
     const commit = () =>
       this.#servedChanges.size >= BATCH_KEYS_MIN && tree.places.folders.has(bucket)
-        ? inBatchSlice(run)
+        ? inTimeSlice(run)
         : run();
     const isCold = () =>
       tree.disks.of(bucket).state === "slow" && catalog.read.findObject(bucket, key) !== undefined;

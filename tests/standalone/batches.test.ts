@@ -1,16 +1,20 @@
 /** Tests what happens to a served folder while a batch of changes is under way, and its cost. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { existsSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
+import { BATCH_SLICE_MS } from "../../src/base/async/batch_slices.ts";
+import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { MirrorPast } from "../../src/copies/replication/mirror/mirror_past.ts";
 import { openCopyReader } from "../../src/copies/replication/past/copy_reader.ts";
 import { keepPast } from "../../src/copies/replication/past/past_keeper.ts";
-import { Restore } from "../../src/copies/restore/restore.ts";
+import { Restore, visitKeys } from "../../src/copies/restore/restore.ts";
 import { StoreWriter } from "../../src/copies/restore/writers/store_writer.ts";
 import { destinationOf } from "../../src/server/recovery/destination.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
+import { openFileTree } from "../../src/standalone/files/file_tree.ts";
+import { applySentEntry } from "../../src/standalone/journal/apply_entry.ts";
 import {
   at,
   bodyOf,
@@ -203,6 +207,41 @@ Deno.test("no file counts as removed if its disk leaves during a batch of lookup
   Deno.renameSync(`${root}/unplugged`, folder);
   const versions = await Promise.all(KEYS.map((key) => store.index.find(at(key))));
   assertEquals(versions.map((it) => it.info.modifiedMs), world.infos.map((it) => it.modifiedMs));
+});
+
+Deno.test("a late deletion follows no link that appears while it saves", POSIX_ONLY, async () => {
+  await using root = await TempDir.make();
+  const dataDir = `${root.path}/data`;
+  const folder = `${dataDir}/${BUCKET}/album`;
+  const outside = `${root.path}/outside`;
+  for (const path of [folder, outside]) {
+    Deno.mkdirSync(path, { recursive: true });
+    Deno.writeTextFileSync(`${path}/photo`, path);
+    Deno.utimeSync(`${path}/photo`, 1e9, 1e9);
+  }
+  const link = (from: string, to: string) => {
+    const isLinked = diskFiles.link(from, to);
+    Deno.renameSync(folder, `${root.path}/moved`);
+    Deno.symlinkSync(outside, folder);
+    return isLinked;
+  };
+  const files = { ...diskFiles, link };
+  const tree = openFileTree({ dataDir, files, clock: systemClock, random: systemRandom });
+  const entry = { ...at("album/photo"), action: "remove", acknowledgedMs: Date.now() - 5_000 };
+  applySentEntry(tree, { entry }, { read: { findBucket: () => ({}), findObject() {} } });
+  assert(Deno.lstatSync(folder).isSymlink);
+  assertEquals(Deno.readTextFileSync(`${outside}/photo`), outside);
+});
+
+Deno.test("a restore starts no key that was waiting for its slice when another failed", async () => {
+  const visited = [];
+  const visit = async (key) => {
+    visited.push(key);
+    for (const endMs = performance.now() + BATCH_SLICE_MS; performance.now() <= endMs;);
+    await Promise.reject(new Error("the copy is down"));
+  };
+  await assertRejects(() => visitKeys(KEYS, visit), Error, "the copy is down");
+  assertEquals(visited, KEYS.slice(0, 1));
 });
 
 Deno.test("a deletion and its undoing need few operations for each file", POSIX_ONLY, async () => {

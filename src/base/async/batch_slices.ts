@@ -1,9 +1,10 @@
 /**
- * Divides the batches of copies, restores and deletions into time slices, between which other
- * requests get in. All batches of a thread share one slice, so that they pause together.
+ * Divides the work of copies, restores and served folders into time slices, between which other
+ * requests get in. All such work of a thread shares one slice, so that it pauses together.
  *
  * A pause lasts until Deno has polled its sockets, which a new request or enough turns of the event
- * loop prove. A timer does not, and each turn stays long for as long as any batch continues.
+ * loop prove. `pollIfDue` is not enough here: it gives up after 25 ms, and the other stages of a
+ * batch can fill that time with a few long turns.
  */
 
 import { nextTurn, TURNS_PER_POLL } from "./concurrency.ts";
@@ -24,9 +25,9 @@ export function notePoll(): void {
  * Runs the next step of a key in a batch: immediately, or else in a later slice. Only the part of
  * `step` before its first `await` is sure to start within a slice.
  */
-export function inBatchSlice<T>(step: () => Promise<T>): Promise<T> {
+export function inTimeSlice<T>(step: () => Promise<T>): Promise<T> {
   if (pause === undefined && performance.now() - polledMs < BATCH_SLICE_MS) return step();
-  return (pause ??= awaitPoll()).then(() => inBatchSlice(step));
+  return (pause ??= awaitPoll()).then(() => inTimeSlice(step));
 }
 
 async function awaitPoll(): Promise<void> {

@@ -26,7 +26,7 @@ import {
   type Task,
   type Writer,
 } from "./plan/task.ts";
-import { inBatchSlice } from "../../base/async/batch_slices.ts";
+import { inTimeSlice } from "../../base/async/batch_slices.ts";
 import { allSettled } from "../../base/async/concurrency.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { joinPhrases, type Phrase } from "../../base/marks.ts";
@@ -314,11 +314,11 @@ export async function visitKeys<Item>(
     for await (const item of shared) {
       using slot = await slots.acquire(1);
       // The keys that wait for a slot would otherwise each run into the same outage.
-      if (hasFailed) return;
-      await inBatchSlice(() => visit(item, slot)).catch((error) => {
+      await inTimeSlice(async () => hasFailed || await visit(item, slot)).catch((error) => {
         hasFailed = true;
         throw error;
       });
+      if (hasFailed) return;
     }
   }));
 }

@@ -159,17 +159,20 @@ export class FileTree {
 
   /**
    * Looks up the bucket and the files of these keys in one round trip. Call it before a
-   * transaction, whose group would fail if a lookup interrupted it after its first write.
+   * transaction, whose group would fail if a lookup interrupted it after its first write. With
+   * `mayConfirm`, that includes `confirmBucket`.
    */
-  expectKeys(bucket: string, keys: readonly string[]): void {
+  expectKeys(bucket: string, keys: readonly string[], mayConfirm = false): void {
     if (!this.disks.isAsked(bucket)) return;
     const files = keys.flatMap((key) => [["findFile", key], ["findRecorded", key]] as const);
-    this.disks.expect(bucket, [["findBucket"], ...files]);
+    const last = mayConfirm ? [["confirmBucket"] as const] : [];
+    this.disks.expect(bucket, [["findBucket"], ...files, ...last]);
   }
 
   /**
    * Runs synchronous lookups that share their checks of markers and folders with the other keys of
-   * a batch. Files are still examined each time. A shared status shows no later change of times.
+   * a batch. Files are still examined each time. Do not rely on the times of a folder here,
+   * because its status may be from an earlier key.
    */
   inBatch<T>(work: () => T): T {
     const wasInBatch = this.#isInBatch;
@@ -181,7 +184,7 @@ export class FileTree {
     }
   }
 
-  /** Makes the next lookups check again, as they must before a file changes or counts as removed. */
+  /** Makes the next lookups check the markers and folders again. */
   forgetBatch(): void {
     this.#facts.forget();
   }
@@ -261,6 +264,13 @@ export class FileTree {
     }
     if (!this.#isInBatch) return this.#findBucket(bucket);
     return this.#facts.find(bucket, () => this.#findBucket(bucket));
+  }
+
+  /** Returns whether the bucket's disk is still there after the lookups that came before. */
+  confirmBucket(bucket: string): boolean {
+    if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "confirmBucket");
+    this.forgetBatch();
+    return this.findBucket(bucket) !== undefined;
   }
 
   #findBucket(bucket: string): FileStat | undefined {

@@ -106,6 +106,7 @@ function applyUnlessOverruled(
   const conflict = found && findConflict(entry, found, parts);
   if (conflict === undefined) return apply(entry, found, parts, neighborOf);
   const saved = parts.isSnapshot ? [] : saveReplacedContent(entry, conflict, parts);
+  tree.forgetBatch(); // Saving the content may have taken long.
   entry.isOverruled = conflict.winner === "file";
   const change = conflict.winner === "entry"
     ? apply(entry, found, parts, neighborOf)

@@ -9,7 +9,7 @@
  * followed_directories.ts knows which names have changed.
  */
 
-import { inBatchSlice } from "../../base/async/batch_slices.ts";
+import { inTimeSlice } from "../../base/async/batch_slices.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { CatalogChange } from "../catalog/catalog.ts";
 import type { DirectoryRow, TextRange } from "../../store/rows/catalog_rows.ts";
@@ -378,10 +378,12 @@ export class DirectoryScan implements Disposable {
         for (const key of keys) this.#addRow(change, bucket, key);
         for (const { prefix, path } of found) change.addDirectory(bucket, prefix, path);
       };
-      await inBatchSlice(() => this.#reconciler.transact(bucket, keys, addRows));
+      await inTimeSlice(() => this.#reconciler.transact(bucket, keys, addRows));
     };
     const batches = [...tree.disks.split(bucket, keys, ADDED_ROWS_MAX)];
-    await eachLimited(batches, RESCAN_BATCH / ADDED_ROWS_MAX, (batch) => add(batch, []));
+    // A longer queue could make a slow extra disk look like one that hangs.
+    const concurrency = tree.disks.isSeparate(bucket) ? 1 : RESCAN_BATCH / ADDED_ROWS_MAX;
+    await eachLimited(batches, concurrency, (batch) => add(batch, []));
     for (const batch of tree.disks.split(bucket, folders)) await add([], batch);
   }
 

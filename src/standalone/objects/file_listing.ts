@@ -48,7 +48,7 @@ import type { FileReconciler } from "./file_reconciler.ts";
 import { recordUnhashed } from "./growing_files.ts";
 import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { inBatchSlice } from "../../base/async/batch_slices.ts";
+import { inTimeSlice } from "../../base/async/batch_slices.ts";
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
 import { askEach, look } from "../../base/disk/lookups.ts";
@@ -286,7 +286,7 @@ export class FileListing {
         this.#context.tree.skipped.note(bucket, keyToPath(key));
       }
     };
-    await eachLimited(changed, REFRESH_CONCURRENCY, (it) => inBatchSlice(() => refresh(it)));
+    await eachLimited(changed, REFRESH_CONCURRENCY, (it) => inTimeSlice(() => refresh(it)));
     return changed.length === 0;
   }
 

@@ -19,7 +19,6 @@ import type { HotObject } from "../catalog/hot_objects.ts";
 import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
-import { missingBucket } from "../../store/find_object.ts";
 import { BUSY_FILE_BYTES_MIN } from "../../store/key_index.ts";
 import { objectId } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
@@ -126,7 +125,7 @@ export class FileReconciler implements Disposable {
   ): Promise<T> {
     const { catalog, tree } = this.#context;
     return await look(() => {
-      tree.expectKeys(bucket, keys);
+      tree.expectKeys(bucket, keys, true);
       return catalog.transact((change) => tree.inBatch(() => apply(change)));
     });
   }
@@ -269,7 +268,7 @@ export class FileReconciler implements Disposable {
     const facts = isNew ? await this.#describe(bucket, key, found, mayRead) : undefined;
     return await this.transact(bucket, [key], (change) => {
       if (this.locateIn(change, bucket, key) !== "stale") return false;
-      if (!this.#context.folders.exists(bucket)) throw missingBucket();
+      this.#context.folders.require(bucket);
       const now = tree.findFile(bucket, key);
       if (now === undefined) this.noteMissing(change, bucket, key);
       else if (!isNew) this.noteFound(change, bucket, key, now.stat);
@@ -512,7 +511,7 @@ export class FileReconciler implements Disposable {
    * the bucket's directory is missing.
    */
   noteMissing(change: CatalogChange, bucket: string, key: string): void {
-    this.#context.folders.require(bucket);
+    this.#context.folders.requireAfterLookups(bucket);
     const now = this.#context.clock.now();
     const id = this.#applyRule(change, { bucket, key }, change.findObject(bucket, key));
     if (id !== null) change.putVersion(markerRow({ bucket, key }, id, false, now), null);

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { BATCH_SLICE_MS, inBatchSlice, notePoll } from "../../../src/base/async/batch_slices.ts";
+import { BATCH_SLICE_MS, inTimeSlice, notePoll } from "../../../src/base/async/batch_slices.ts";
 import { nextTurn, TURNS_PER_POLL } from "../../../src/base/async/concurrency.ts";
 
 /** Starts four steps of half a slice each, on a clock that only they advance. */
@@ -10,7 +10,7 @@ function startBatch() {
   notePoll();
   const done: number[] = [];
   const steps = [1, 2, 3, 4].map((n) =>
-    inBatchSlice(() => {
+    inTimeSlice(() => {
       nowMs += BATCH_SLICE_MS / 2;
       return Promise.resolve(done.push(n));
     })

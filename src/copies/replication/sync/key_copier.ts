@@ -6,7 +6,7 @@
 import { LRUCache } from "lru-cache";
 import { hash } from "node:crypto";
 import { backoffMs } from "../../../base/async/backoff.ts";
-import { inBatchSlice } from "../../../base/async/batch_slices.ts";
+import { inTimeSlice } from "../../../base/async/batch_slices.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
@@ -162,7 +162,7 @@ export class KeyCopier {
    * false if it did neither, and the caller must try again. Never rejects.
    */
   async sync(dirty: DirtyKey): Promise<boolean> {
-    return await inBatchSlice(() => this.#syncWithMove(dirty)) !== "interrupted";
+    return await inTimeSlice(() => this.#syncWithMove(dirty)) !== "interrupted";
   }
 
   async #syncWithMove(dirty: DirtyKey): Promise<Outcome> {
