@@ -77,13 +77,25 @@ async function changeAll(change: (key: string) => Promise<unknown>): Promise<str
 }
 
 const CHANGES = {
-  uploads: (store, key) => put(store, key, "new"),
+  uploads: (store, key) => put(store, key, "newer"),
   deletions: (store, key) => store.delete(at(key)),
 };
 
 for (const [name, change] of Object.entries(CHANGES)) {
+  Deno.test(`${name} that are under way do not keep a folder from their name`, async () => {
+    await using world = await openWorld();
+    const { folder, store } = world;
+    let checking;
+    interrupt(world, (call, path) => call === "rename" && path === `${folder}/${MIDDLE}`, () => {
+      const check = store.index.tree.requireFolderNames(at(`${MIDDLE}/child`));
+      checking = check.then(() => "allowed", ({ code }) => code);
+    });
+    await change(store, MIDDLE);
+    assertEquals(await checking, "allowed");
+  });
+
   const contentOf = (path) => existsSync(path) ? Deno.readTextFileSync(path) : undefined;
-  const wanted = name === "uploads" ? "new" : undefined;
+  const wanted = name === "uploads" ? "newer" : undefined;
 
   Deno.test(`${name} succeed only once they are synced on the folder's own disk`, async () => {
     await using world = await openWorld();

@@ -12,7 +12,7 @@ import type { FileStoreContext } from "./file_store_context.ts";
  * zs3 wrote gives way instead, and gets an escaped name. This is a lookup.
  */
 export function requireFolderNames(
-  { catalog, tree }: Pick<FileStoreContext, "catalog" | "tree">,
+  { catalog, journal, tree }: Pick<FileStoreContext, "catalog" | "journal" | "tree">,
   bucket: string,
   key: string,
 ): void {
@@ -25,6 +25,8 @@ export function requireFolderNames(
   const stat = path === undefined ? undefined : find(path);
   if (path === undefined || stat === undefined || stat.kind === "symlink") return;
   const name = pathToKey(path)?.key ?? path;
+  // A committed request is about to replace or remove the file, which no longer matches its row.
+  if (journal.findPending(bucket, name) !== undefined) return;
   const row = catalog.read.findObject(bucket, name);
   if (row?.etag && findArrival(row.meta) === undefined && describesFile(row, stat)) return;
   throw new S3Error("ObjectParentIsFile", {
