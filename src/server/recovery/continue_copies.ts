@@ -49,6 +49,7 @@ export async function continueCopies(
     try {
       const clients = new SiteClients(server.url, cipher);
       using root = await clients.open(server);
+      await root.features(); // This finds out how the target must be addressed.
       await requireRightKey(root);
       const owner = await findOwner(root);
       const openBucket = (name: string) =>
