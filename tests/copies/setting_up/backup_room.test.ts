@@ -235,15 +235,26 @@ Deno.test("one deletion is not taken for the daily change", NEEDS.tmpfs, async (
   assertEquals(it.kept().length, 1);
 });
 
-Deno.test("a first --link says how much may change each day", NEEDS.tmpfs, async () => {
-  await using it = await open("the server's disk", 32);
+/** Follows the advice of a first run, and changes as much each night as that advice allows. */
+async function followFirstLink(it: World, nights: number): Promise<void> {
   for (const key of "abcdef") it.write("photos", key, 3, LAST_YEAR);
   const message = await it.refuse();
   const roomMiB = Number(/room for ([\d.]+) kB of deleted/.exec(message)[1]) * 1000 / MiB;
   assert(roomMiB > 0.2, message);
-  const nights = IS_EXHAUSTIVE ? 35 : NIGHTS;
   await follow(it, listCommands(message)[0], () => it.write("dumps", "dump", roomMiB), nights);
-  // The owner exceeds it. The job now knows the daily change, and stops only once more.
+}
+
+Deno.test("the daily room of a first --link outlasts the kept period", {
+  ignore: NEEDS.tmpfs.ignore || !IS_EXHAUSTIVE,
+}, async () => {
+  await using it = await open("the server's disk", 32);
+  await followFirstLink(it, 35);
+});
+
+Deno.test("a first --link says how much may change each day", NEEDS.tmpfs, async () => {
+  await using it = await open("the server's disk", 32);
+  await followFirstLink(it, NIGHTS);
+  // The owner exceeds it. The job sees two such days before the disk fills, and stops only once more.
   const dump = () => it.write("dumps", "dump", 1.5);
   await follow(it, listCommands(await runUntilFull(it, dump))[0], dump);
 });
