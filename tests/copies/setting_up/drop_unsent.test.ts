@@ -207,7 +207,7 @@ Deno.test("a recorder spares locked files and the file in flight, and drops none
   await client.send(new s3.PutObjectLockConfigurationCommand({ Bucket, ObjectLockConfiguration }));
   // The line stalls in the middle of the first upload.
   line.conditions.faultOf = ({ method, url }) => {
-    if (method === "PUT" && url.pathname.endsWith("/a")) line.conditions.bytesPerSecond = 20 * KiB;
+    if (method === "PUT" && url.pathname.endsWith("/a")) line.conditions.bytesPerSecond = 0;
   };
   await box.record("a");
   await until(() => line.conditions.bytesPerSecond !== Infinity, "the upload");

@@ -23,7 +23,7 @@ export type LineFault = "SlowDown" | "disconnect" | "lose";
 export interface LineConditions {
   /** The round-trip time. A new connection takes two more, as with TCP and TLS 1.3. */
   delayMs: number;
-  /** The bandwidth of each direction, which all connections share. */
+  /** The bandwidth of each direction, which all connections share. Zero stalls the line. */
   bytesPerSecond: number;
   /** The number of requests in one second beyond which the provider answers SlowDown. */
   requestsPerSecond: number;
@@ -192,6 +192,7 @@ export class HomeLine implements AsyncDisposable {
   ): Promise<Buffer> {
     const length = await from.read(buffer);
     if (length === null) throw new Error("the connection has ended");
+    while (this.conditions.bytesPerSecond === 0 && !signal.aborted) await pause(QUEUE_MS, signal);
     const nowMs = performance.now();
     const { bytesPerSecond } = this.conditions;
     direction.bytes += length;
