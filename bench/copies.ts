@@ -22,7 +22,11 @@ interface Row {
 }
 
 const ROWS: readonly Row[] = SETUPS.flatMap((kind) =>
-  JOBS.map((job) => ({ name: `${kind.name}-${job.name}`, kind, job }))
+  JOBS.filter(({ name }) => kind.jobs?.includes(name) ?? true).map((job) => ({
+    name: `${kind.name}-${job.name}`,
+    kind,
+    job,
+  }))
 );
 
 export const benchmark: Benchmark = {

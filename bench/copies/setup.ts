@@ -12,13 +12,26 @@ export interface SetupKind {
   readonly title: string;
   readonly copy: "mirror" | "plain" | "encrypted";
   readonly isVersioned?: boolean;
+  /** The names of the jobs to measure. The default is all, which takes five minutes or more. */
+  readonly jobs?: readonly string[];
 }
 
 export const SETUPS: readonly SetupKind[] = [
   { name: "mirror", title: "Mirror", copy: "mirror" },
-  { name: "versioned", title: "Versioned, with a mirror", copy: "mirror", isVersioned: true },
-  { name: "plain", title: "Off-site", copy: "plain" },
-  { name: "encrypted", title: "Encrypted off-site", copy: "encrypted" },
+  {
+    name: "versioned",
+    title: "Versioned, with a mirror",
+    copy: "mirror",
+    isVersioned: true,
+    jobs: ["delete", "undo"],
+  },
+  { name: "plain", title: "Off-site", copy: "plain", jobs: ["copy", "restore-all"] },
+  {
+    name: "encrypted",
+    title: "Encrypted off-site",
+    copy: "encrypted",
+    jobs: ["copy", "restore-all", "delete", "undo"],
+  },
 ];
 
 export interface Setup extends AsyncDisposable {
