@@ -146,6 +146,17 @@ for (const [name, change] of Object.entries(CHANGES)) {
   });
 }
 
+Deno.test("an upload leaves nothing in the mount point of a disk that has just left", async () => {
+  await using world = await openWorld();
+  const { root, folder, store } = world;
+  interrupt(world, (call, path) => call === "statExpected" && path === `${folder}/%~tmp`, () => {
+    Deno.renameSync(folder, `${root}/unplugged`);
+    Deno.mkdirSync(folder);
+  });
+  assertEquals((await assertRejects(() => put(store, MIDDLE, "newer"))).code, "ServiceUnavailable");
+  assertEquals(readdirSync(folder), []);
+});
+
 const RESTORES = {
   replaces: (store, info) => store.rewrite(info, undefined, bodyOf("old"), { ifMatch: info.etag }),
   removes: (store, info) => store.delete(at(info.key), { ifMatch: info.etag }, { by: "restore" }),

@@ -13,6 +13,7 @@ import {
 import { type FileAccess, ifOwner, isUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import type { FileAttributes } from "../../jobs/import_contract.ts";
+import { missingBucket } from "../../store/find_object.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileBlob } from "./file_blob.ts";
 import { hashFile } from "../files/file_hash.ts";
@@ -71,11 +72,13 @@ function setWantedAccess(
   return isRegrouped ? `its group was ${gid} but stays ${replaced.gid}: use chgrp` : unset;
 }
 
-/** Creates the directory of a temp file. */
-function prepareTemp(tree: FileTree, temp: string): void {
+/** Creates the directory of a temp file, but never in the mount point of a disk that has left. */
+function prepareTemp(tree: FileTree, bucket: string, temp: string): void {
   // Creating an existing directory throws internally, which costs more than a lookup.
   const folder = tree.inBatch(() => tree.statFolder(parentOf(tree.temps.path(temp))));
-  if (folder?.kind !== "directory") tree.temps.makeFolder(temp);
+  if (folder?.kind === "directory") return;
+  if (!tree.confirmBucket(bucket)) throw missingBucket();
+  tree.temps.makeFolder(temp);
 }
 
 /** Writes a small body in one step, because asynchronous calls would cost more than the write. */
@@ -86,7 +89,7 @@ function writeTemp(
   bytes: Uint8Array,
   mtime: number,
 ): void {
-  prepareTemp(tree, temp);
+  prepareTemp(tree, target.bucket, temp);
   inheritAccess(tree, target, temp);
   const path = tree.temps.path(temp);
   using file = tree.files.open(path, true) ?? tree.files.create(path);
@@ -128,7 +131,7 @@ export async function linkBlob(
   const found = await look(() => tree.findFile(from.bucket, from.key));
   const temp = temps.newName(from.bucket);
   const path = temps.path(temp);
-  await tree.run(from.bucket, prepareTemp, temp);
+  await tree.run(from.bucket, prepareTemp, from.bucket, temp);
   if (found === undefined) return undefined;
   if (!await tree.run(from.bucket, linkFile, found.path, path, found.stat.size)) return undefined;
   let blob: FileBlob | undefined;
