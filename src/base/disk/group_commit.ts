@@ -75,6 +75,7 @@ interface Connection {
 
 const PAGE_BYTES = 4096;
 const LOG_PAGES_MAX = 4000;
+const EMPTY_LOG = "PRAGMA busy_timeout = 200; PRAGMA wal_checkpoint(TRUNCATE)";
 const DATABASE_BYTES =
   "SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size";
 
@@ -251,8 +252,10 @@ export class GroupCommit {
     const close = () => this.#database.close();
     this.#log?.close();
     const isShort = this.exclusive || (onReconnect && isExhausted(dirname(path)));
-    if (isShort) reclaimLog(dirname(path), `${path}-wal`, close);
-    else close();
+    if (isShort) return reclaimLog(dirname(path), `${path}-wal`, close);
+    // Closing empties the log only if no reader is connected, such as a worker that is starting.
+    unlessThrown(Error, () => this.#database.exec(EMPTY_LOG));
+    close();
   }
 
   /** Replaces an exclusive connection, so that workers and commands can read the database again. */

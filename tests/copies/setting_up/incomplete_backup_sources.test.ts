@@ -5,6 +5,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { beginBackup, createStaging } from "../../../src/cli/commands/backup_directory.ts";
@@ -420,7 +421,11 @@ for (const flags of [[], ["--distributed", "--discovery=off"]]) {
     {
       await using program = await Program.start(options);
       await fill(connect(program));
-      await program.stop("SIGTERM");
+      // Another connection, such as that of a starting worker, must not keep the log full.
+      const name = kind === "server" ? "catalog.db" : "cluster.db";
+      using reader = new DatabaseSync(`${root}/data/.index/${name}`, { readOnly: true });
+      reader.exec("PRAGMA user_version");
+      assertEquals((await program.stop("SIGTERM")).code, 0);
     }
     sh(`cd ${root}; cp -a data stopped`);
     {
