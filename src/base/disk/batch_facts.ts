@@ -8,12 +8,16 @@
 export class BatchFacts<Fact> {
   readonly #facts = new Map<string, Fact>();
 
-  /** Returns the known fact, or else the result of `establish`. Undefined is not retained. */
-  find(subject: string, establish: () => Fact | undefined): Fact | undefined {
+  /** Returns the known fact, or else the result of `establish`, which is kept if it `isLasting`. */
+  find(
+    subject: string,
+    establish: () => Fact | undefined,
+    isLasting: (fact: Fact) => boolean = () => true,
+  ): Fact | undefined {
     const known = this.#facts.get(subject);
     if (known !== undefined) return known;
     const fact = establish();
-    if (fact === undefined) return undefined;
+    if (fact === undefined || !isLasting(fact)) return fact;
     if (this.#facts.size === 0) void Promise.resolve().then(() => this.forget());
     this.#facts.set(subject, fact);
     return fact;

@@ -313,8 +313,10 @@ export async function visitKeys<Item>(
   await allSettled(Array.from({ length: COMMITTING_MAX }, async () => {
     for await (const item of shared) {
       using slot = await slots.acquire(1);
-      // The keys that wait for a slot would otherwise each run into the same outage.
-      await inTimeSlice(async () => hasFailed || await visit(item, slot)).catch((error) => {
+      await inTimeSlice(async () => {
+        // The keys that wait for a slot would otherwise each run into the same outage.
+        if (!hasFailed) await visit(item, slot);
+      }).catch((error) => {
         hasFailed = true;
         throw error;
       });

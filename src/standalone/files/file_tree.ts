@@ -162,7 +162,7 @@ export class FileTree {
    * transaction, whose group would fail if a lookup interrupted it after its first write. With
    * `mayConfirm`, that includes `confirmBucket`.
    */
-  expectKeys(bucket: string, keys: readonly string[], mayConfirm = false): void {
+  expectKeys(bucket: string, keys: readonly string[], { mayConfirm = false } = {}): void {
     if (!this.disks.isAsked(bucket)) return;
     const files = keys.flatMap((key) => [["findFile", key], ["findRecorded", key]] as const);
     const last = mayConfirm ? [["confirmBucket"] as const] : [];
@@ -192,10 +192,8 @@ export class FileTree {
   /** Works like `Files.statExpected` for an absolute path that is expected to be a directory. */
   statFolder(path: string): FileStat | undefined {
     if (!this.#isInBatch) return this.files.statExpected(path);
-    let stat: FileStat | undefined;
-    const establish = () =>
-      (stat = this.files.statExpected(path))?.kind === "directory" ? stat : undefined;
-    return this.#facts.find(path, establish) ?? stat;
+    const isDirectory = (stat: FileStat): boolean => stat.kind === "directory";
+    return this.#facts.find(path, () => this.files.statExpected(path), isDirectory);
   }
 
   bucketPath(bucket: string): string {

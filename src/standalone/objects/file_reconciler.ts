@@ -125,7 +125,7 @@ export class FileReconciler implements Disposable {
   ): Promise<T> {
     const { catalog, tree } = this.#context;
     return await look(() => {
-      tree.expectKeys(bucket, keys, true);
+      tree.expectKeys(bucket, keys, { mayConfirm: true });
       return catalog.transact((change) => tree.inBatch(() => apply(change)));
     });
   }
