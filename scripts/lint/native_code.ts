@@ -1,9 +1,13 @@
 /**
- * A `deno lint` plugin that confines native calls to two modules. The program has `--allow-ffi`, so
+ * A `deno lint` plugin that confines native calls to three modules. The program has `--allow-ffi`, so
  * Deno's permissions do not.
  */
 
-const MODULES = ["src/base/disk/acl_calls.ts", "src/base/cipher/openssl_provider.ts"];
+const MODULES = [
+  "src/base/disk/acl_calls.ts",
+  "src/base/disk/inotify.ts",
+  "src/base/cipher/openssl_provider.ts",
+];
 /** The benchmark is not part of the program. */
 const EXEMPT = [...MODULES, "bench/jobs/touch_memory.ts"];
 const NATIVE = /^(dlopen|Unsafe(Callback|FnPointer|Pointer|PointerView))$/;
@@ -18,7 +22,7 @@ const plugin: Deno.lint.Plugin = {
         }
         const check = (node: Deno.lint.Node, name: unknown): void => {
           if (typeof name !== "string" || !NATIVE.test(name)) return;
-          context.report({ node, message: `only ${MODULES.join(" and ")} may call native code` });
+          context.report({ node, message: `only ${MODULES.join(", ")} may call native code` });
         };
         return {
           Identifier: (node) => check(node, node.name),

@@ -151,9 +151,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
   async [Symbol.asyncDispose](): Promise<void> {
     using disks = this.#context.tree.disks;
     disks.giveUp();
-    this.#context.watches[Symbol.dispose]();
     this.#reconciler[Symbol.dispose]();
     this.#scan[Symbol.dispose]();
+    await this.#context.watches[Symbol.asyncDispose]();
     await this.#survey.idle();
     await this.sums.bytesWithoutSums.idle();
     await this.#context.learner[Symbol.asyncDispose]();

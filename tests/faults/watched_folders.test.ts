@@ -128,28 +128,32 @@ Deno.test("a new pipe delays neither requests nor SIGTERM", { ignore }, async ()
   assertEquals((await program.stop()).code, 0);
 });
 
-Deno.test("the status dates a copy while a pipe blocks the watcher", { ignore }, async () => {
-  using _copies = letCopiesRun();
-  await using temp = await TempDir.make();
-  const photos = `${temp.path}/photos`;
-  makeFolders(photos, 1);
-  const flags = [`--buckets=photos:dir=${photos}`, `--replicate=photos=${temp.path}/mirror`];
-  await using program = await Program.start({ flags });
-  const port = `--port=${new URL(program.url).port}`;
-  const report = async () => {
-    const { stdout } = await runProgram(["status", "--json", "--host=127.0.0.1", port]);
-    return JSON.parse(stdout).replication?.[0];
-  };
-  await until(async () => (await report())?.isWatched, "a watched copy");
-  await runTool(findTool("mkfifo"), [`${photos}/0/pipe`]);
-  const writtenMs = Date.now();
-  await Deno.writeTextFile(`${photos}/0/during`, "the stall");
-  const { state, currentAsOf } = await report();
-  const isCopied = existsSync(`${temp.path}/mirror/photos/0/during`);
-  assert(isCopied || state !== "current" || Date.parse(currentAsOf) <= writtenMs, currentAsOf);
-});
+Deno.test(
+  "the status never calls a copy current that lacks a reported file",
+  { ignore },
+  async () => {
+    using _copies = letCopiesRun();
+    await using temp = await TempDir.make();
+    const photos = `${temp.path}/photos`;
+    makeFolders(photos, 1);
+    const flags = [`--buckets=photos:dir=${photos}`, `--replicate=photos=${temp.path}/mirror`];
+    await using program = await Program.start({ flags });
+    const port = `--port=${new URL(program.url).port}`;
+    const report = async () => {
+      const { stdout } = await runProgram(["status", "--json", "--host=127.0.0.1", port]);
+      return JSON.parse(stdout).replication?.[0];
+    };
+    await until(async () => (await report())?.isWatched, "a watched copy");
+    await runTool(findTool("mkfifo"), [`${photos}/0/pipe`]);
+    const writtenMs = Date.now();
+    await Deno.writeTextFile(`${photos}/0/during`, "the stall");
+    const { state, currentAsOf } = await report();
+    const isCopied = existsSync(`${temp.path}/mirror/photos/0/during`);
+    assert(isCopied || state !== "current" || Date.parse(currentAsOf) <= writtenMs, currentAsOf);
+  },
+);
 
-Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes", {
+Deno.test("new pipes neither block the watcher nor get a reader", {
   ignore,
 }, async () => {
   using _copies = letCopiesRun();
@@ -161,7 +165,6 @@ Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes",
   await until(async () => await server.countWatches() === 2, "the watches");
   await runTool(findTool("mkfifo"), [`${photos}/pipe`, `${photos}/0/pipe`]);
   await server.expectCopy("0/during", "the stall");
-  await until(async () => await server.countWatches() === 4, "the watches of another worker");
   for (const folder of ["", "0/"]) {
     await runTool(findTool("mkfifo"), [`${photos}/${folder}second pipe`]);
     await server.expectCopy(`${folder}file`, "new");
@@ -170,6 +173,7 @@ Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes",
     Deno.removeSync(`${photos}/${folder}file`);
     await until(() => !existsSync(`${copies}/${folder}file`), "the removal");
   }
+  assertEquals(await server.countWatches(), 2);
 });
 
 Deno.test("a pool is searched, because it does not report the changes on its disks", {

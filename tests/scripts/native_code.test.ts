@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import plugin from "../../scripts/lint/native_code.ts";
 
-Deno.test("the linter allows native calls only in the modules for ACLs and OpenSSL", () => {
+Deno.test("the linter allows native calls only in the modules for ACLs, inotify and OpenSSL", () => {
   for (
     const code of [
       'Deno.dlopen("libc.so.6", {});',
@@ -12,11 +12,11 @@ Deno.test("the linter allows native calls only in the modules for ACLs and OpenS
       "new Deno.UnsafeFnPointer(pointer, type);",
     ]
   ) {
-    const files = ["aead", "disk/acl_calls", "cipher/openssl_provider"].map((name) =>
-      `src/base/${name}.ts`
-    );
+    const files = ["aead", "disk/acl_calls", "disk/inotify", "cipher/openssl_provider"].map((
+      name,
+    ) => `src/base/${name}.ts`);
     const count = (file: string) => Deno.lint.runPlugin(plugin, file, code).length;
-    assertEquals(files.map(count), [1, 0, 0], code);
+    assertEquals(files.map(count), [1, 0, 0, 0], code);
   }
 });
 

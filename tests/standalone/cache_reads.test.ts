@@ -62,7 +62,7 @@ Deno.test("a bucket counts as watched only after its watch has started", async (
   await until(() => fileChanges.countReports(BUCKET) > 0, "the report");
 });
 
-Deno.test("many reads pause the watch of a bucket", async () => {
+Deno.test("many writes pause the watch of a bucket, but many reads do not", async () => {
   await using temp = await TempDir.make();
   const window = { startMinute: 0 };
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", window });
@@ -73,16 +73,15 @@ Deno.test("many reads pause the watch of a bucket", async () => {
   const revision = fileChanges.revisionOf(BUCKET);
   await search(() => Promise.resolve());
   await until(() => fileChanges.revisionOf(BUCKET) > revision, "the watch to start");
-  // Only the reads within ten seconds count, so the monotonic clock must not advance.
+  // Only the requests within ten seconds count, so the monotonic clock must not advance.
   const { now } = performance;
   const nowMs = performance.now();
   using stack = new DisposableStack();
   stack.defer(() => performance.now = now);
   performance.now = () => nowMs;
-  for (let n = 0; n < BUSY_REQUESTS; n++) {
-    assertEquals(fileChanges.findWatchGap(BUCKET), undefined);
-    using _object = await store.open(at("key"));
-  }
+  for (let n = 0; n < BUSY_REQUESTS; n++) (await store.open(at("key")))[Symbol.dispose]();
+  assertEquals(fileChanges.findWatchGap(BUCKET), undefined);
+  await Promise.all(Array.from({ length: BUSY_REQUESTS }, () => store.delete(at("absent"))));
   stack.dispose();
   assertEquals(fileChanges.findWatchGap(BUCKET), { kind: "paused" });
 });

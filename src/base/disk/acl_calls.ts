@@ -1,7 +1,6 @@
 /**
- * Reads and writes ACLs, tries leases, opens inotify, and sets one flag of btrfs, for which Deno has
- * no calls. Only this module and the cipher's may call native code, which
- * scripts/lint/native_code.ts enforces.
+ * Reads and writes ACLs, tries leases, and sets one flag of btrfs, for which Deno has no calls.
+ * scripts/lint/native_code.ts names the few modules that may call native code.
  *
  * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as
  * "u::rwx,u:1000:r-x,g::---,m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit
@@ -261,40 +260,4 @@ export function createOverwritable(path: string): void {
   }
   close(descriptor);
   library.close();
-}
-
-/** An instance of inotify(7), whose reads never block. */
-export interface Inotify {
-  /** Returns the number of the watch, which is the same for the same inode, or -1 on failure. */
-  watch(path: string, mask: number): number;
-  /** Fills the buffer with whole events, and returns their length, or -1 if there is none. */
-  read(buffer: Uint8Array<ArrayBuffer>): number;
-  close(): void;
-}
-
-/** Returns undefined if this process may not call the C library, or the user has no instance left. */
-export function openInotify(): Inotify | undefined {
-  const IN_NONBLOCK_CLOEXEC = 0o2004000;
-  if (createAclCalls().findObstacle() !== undefined) return undefined;
-  const library = Deno.dlopen("libc.so.6", {
-    inotify_init1: { parameters: ["i32"], result: "i32" },
-    inotify_add_watch: { parameters: ["i32", "buffer", "u32"], result: "i32" },
-    read: { parameters: ["i32", "buffer", "usize"], result: "isize" },
-    close: { parameters: ["i32"], result: "i32" },
-  });
-  const { inotify_init1, inotify_add_watch, read, close } = library.symbols;
-  const descriptor = inotify_init1(IN_NONBLOCK_CLOEXEC);
-  if (descriptor < 0) {
-    library.close();
-    return undefined;
-  }
-  return {
-    watch: (path, mask) =>
-      inotify_add_watch(descriptor, new TextEncoder().encode(`${path}\0`), mask),
-    read: (buffer) => Number(read(descriptor, buffer, BigInt(buffer.length))),
-    close() {
-      close(descriptor);
-      library.close();
-    },
-  };
 }

@@ -1,11 +1,12 @@
 /**
- * Watches folders in a worker. Starting and closing a watch are synchronous in Deno, and wait for
- * the disk and for a native thread that can block indefinitely, so the main thread does neither.
+ * Watches folders in a worker, because starting a watch and examining its events wait for the disk.
  */
 
 import { systemTimers, waitAtMost } from "../async/timers.ts";
 import { startProgram } from "../start_worker.ts";
 import { createAclCalls } from "./acl_calls.ts";
+import { createInotifySource, createTreeSource } from "./event_sources.ts";
+import { openInotify } from "./inotify.ts";
 import {
   runWatchProgram,
   type WatchEvent,
@@ -25,7 +26,7 @@ export interface FolderWatch extends Disposable {
   cover(folders: readonly string[]): void;
 }
 
-export class WatchThread implements Disposable {
+export class WatchThread implements AsyncDisposable {
   readonly #listeners = new Map<number, (event: WatchEvent) => void>();
   #worker: Worker | undefined;
   #lastId = 0;
@@ -36,7 +37,7 @@ export class WatchThread implements Disposable {
   #aliveMs = 0;
   #replacements = 0;
 
-  /** Prepares a watch, which its first `cover` starts. Throws if the worker cannot start. */
+  /** Prepares a watch, which its first `cover` starts. Throws if the system offers no watch. */
   watch(root: string, listener: (event: WatchEvent) => void): FolderWatch {
     const id = ++this.#lastId;
     this.#worker ??= this.#start();
@@ -50,8 +51,8 @@ export class WatchThread implements Disposable {
   }
 
   /**
-   * Returns whether the worker has stopped answering. Regular calls also send the pings. Deno
-   * blocks on a named pipe, so a stalled worker is replaced by one that avoids the pipes.
+   * Returns whether the worker has stopped answering. Regular calls also send the pings, and
+   * replace a stalled worker, so that one hanging disk does not end the watches of the others.
    */
   isStalled(): boolean {
     const ageMs = performance.now() - this.#pingMs;
@@ -74,7 +75,16 @@ export class WatchThread implements Disposable {
     return pong !== undefined && pong === this.#pong ? this.#aliveMs : undefined;
   }
 
-  [Symbol.dispose](): void {
+  /** Lets the worker close its instance of inotify, which would otherwise outlive it. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const id of this.#listeners.keys()) this.#send({ kind: "stop", id });
+    this.#listeners.clear();
+    // The first answer may belong to a ping that preceded those requests.
+    if (await this.findStallMs() === undefined) await this.findStallMs();
+    this.#terminate();
+  }
+
+  #terminate(): void {
     this.#worker?.terminate();
     this.#worker = undefined;
     this.#endPing();
@@ -95,10 +105,13 @@ export class WatchThread implements Disposable {
 
   #start(): Worker {
     this.#aliveMs = Date.now();
-    const seeksPipes = this.#replacements > 0;
+    const isLinux = Deno.build.os === "linux";
+    const obstacle = isLinux ? createAclCalls().findObstacle() : undefined;
+    if (obstacle !== undefined) throw new Error(obstacle);
+    const source = isLinux ? `(${createInotifySource})(${openInotify})` : `(${createTreeSource})()`;
     const program = `const { statfsSync } = process.getBuiltinModule("node:fs");
-      const handle = (${runWatchProgram})((it) => postMessage(it), statfsSync,
-        (${createAclCalls})(), ${seeksPipes});
+      const handle = (${runWatchProgram})((it) => postMessage(it), ${source}, statfsSync,
+        (${createAclCalls})());
       onmessage = ({ data }) => handle(data);`;
     const worker = startProgram(program, "watch");
     worker.onmessage = ({ data }: MessageEvent<WatchReply>) => this.#receive(data);
@@ -112,12 +125,12 @@ export class WatchThread implements Disposable {
   /** Ends all watches with the event. The next watch starts another worker. */
   #restart(event: WatchEvent): void {
     this.#notifyAll(event);
-    this[Symbol.dispose]();
+    this.#terminate();
   }
 
   #receive(reply: WatchReply): void {
     if (reply.kind !== "pong") return this.#listeners.get(reply.id)?.(reply);
-    // The kernel's queue may have overflowed during a stall, which Deno does not report.
+    // Events may have been dropped during a stall, which only Linux reports.
     if (this.isStalled()) this.#notifyAll({ kind: "lost" });
     this.#aliveMs = Date.now() - (performance.now() - this.#pingMs);
     this.#endPing();

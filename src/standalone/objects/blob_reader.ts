@@ -34,7 +34,6 @@ export class BlobReader {
 
   async #openObject(info: ObjectInfo, blob: StoredBlob, purpose: ReadPurpose): Promise<OpenObject> {
     const { bucket, key, size } = info;
-    this.#context.watches.noteOpen(bucket);
     if (size > READ_WHOLE_BYTES_MAX) {
       const disk = this.#context.tree.disks.of(bucket);
       const file = await this.openFile(blob, info);

@@ -28,17 +28,14 @@ import { SearchTimes } from "../catalog/search_times.ts";
 
 /** Linux needs one inotify watch per directory, from a limit that the user's programs share. */
 const WATCHED_FOLDERS_MAX = 10_000;
-/** Deno compares each event with all folders of its thread, so a larger bucket gets its own. */
-const SHARED_THREAD_FOLDERS_MAX = 500;
-const OWN_THREADS_MAX = 3;
 /** A bucket that was busy more recently is not watched yet. */
 const BUSY_MS = 10_000;
-/** The number of requests within `BUSY_MS` that makes a bucket busy. */
+/** The number of writes within `BUSY_MS` that makes a bucket busy. */
 export const BUSY_REQUESTS = 1_000;
 /** The time after a write in which the events of its path are attributed to the request. */
 const OWN_EVENT_MS = 2_000;
 const OWN_PATHS_MAX = 4_096;
-/** An older watch is restarted, because an unmount ends it without an event. */
+/** An older watch is restarted, because some systems end one without an event. */
 const WATCH_MS_MAX = 12 * 3_600_000;
 const INCOMPLETE = "a network share or a pool of disks does not report every change";
 const STALLED = "the watcher does not respond; restart zs3 if that lasts";
@@ -59,11 +56,10 @@ interface Watched {
   /** The number of requests since a recent time. */
   requests?: { count: number; readonly sinceMs: number };
   gap?: WatchGap | undefined;
-  thread?: WatchThread;
   watch?: FolderWatch | undefined;
 }
 
-export class FolderWatches implements FileChanges, Disposable {
+export class FolderWatches implements FileChanges, AsyncDisposable {
   /** Receives the events in order. The absence of an event proves nothing. */
   onFileEvent: (bucket: string, path: string, kind: Deno.FsEvent["kind"]) => void = () => {};
   readonly times: SearchTimes;
@@ -71,8 +67,7 @@ export class FolderWatches implements FileChanges, Disposable {
   readonly #catalog: Catalog;
   readonly #window: DailyWindow | undefined;
   readonly #buckets = new Map<string, Watched>();
-  readonly #sharedThread = new WatchThread();
-  readonly #ownThreads = new Map<string, WatchThread>();
+  readonly #thread = new WatchThread();
   /** The times at which requests have changed paths, by `objectId`. */
   readonly #ownPaths = new LRUCache<string, number>({
     maxSize: OWN_PATHS_MAX,
@@ -117,14 +112,14 @@ export class FolderWatches implements FileChanges, Disposable {
   findWatchGap(bucket: string): WatchGap | undefined {
     if (this.#window === undefined) return { kind: "paused" };
     const watched = this.#of(bucket);
-    if (watched.thread?.isStalled()) return { kind: "failed", reason: STALLED };
+    if (this.#thread.isStalled()) return { kind: "failed", reason: STALLED };
     if (watched.gap?.kind === "paused" && watched.watch === undefined) this.#cover(bucket, watched);
     return watched.gap;
   }
 
   async findStallMs(bucket: string): Promise<number | undefined> {
     const watched = this.#buckets.get(bucket);
-    return watched?.watch && await watched.thread?.findStallMs();
+    return watched?.watch && await this.#thread.findStallMs();
   }
 
   async doubtWatcher(bucket: string): Promise<void> {
@@ -201,17 +196,6 @@ export class FolderWatches implements FileChanges, Disposable {
     for (const own of [...parentsOf(path), path]) this.#ownPaths.set(objectId(bucket, own), nowMs);
   }
 
-  /**
-   * Records that a file was opened for reading. Deno's watcher wakes up for every open, although it
-   * reports none. Reads never pause the watch of a served folder, because its events distinguish
-   * edits from damage.
-   */
-  noteOpen(bucket: string): void {
-    const watched = this.#buckets.get(bucket);
-    if (watched?.thread === undefined || this.#tree.places.folders.has(bucket)) return;
-    this.#countRequest(bucket, watched);
-  }
-
   /** Pauses the watch, because the bucket is busy or its directory was replaced. */
   noteChange(bucket: string): void {
     const watched = this.#buckets.get(bucket);
@@ -222,11 +206,9 @@ export class FolderWatches implements FileChanges, Disposable {
     watched.busyMs = performance.now();
   }
 
-  [Symbol.dispose](): void {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
-    for (const thread of [this.#sharedThread, ...this.#ownThreads.values()]) {
-      thread[Symbol.dispose]();
-    }
+    await this.#thread[Symbol.asyncDispose]();
   }
 
   /** Has the parents of new directories scanned, whose times may be unchanged on a pool. */
@@ -262,7 +244,7 @@ export class FolderWatches implements FileChanges, Disposable {
   #cover(bucket: string, watched: Watched): void {
     const isBusy = performance.now() - watched.busyMs < BUSY_MS;
     if (this.#window === undefined || this.#isClosed || isBusy) return;
-    if (watched.thread?.isStalled()) return;
+    if (this.#thread.isStalled()) return;
     const { read } = this.#catalog;
     if (read.countDirectories(bucket) > WATCHED_FOLDERS_MAX) {
       return fail(watched, `it has more than ${WATCHED_FOLDERS_MAX} folders`);
@@ -274,8 +256,7 @@ export class FolderWatches implements FileChanges, Disposable {
     try {
       if (watched.watch === undefined) {
         watched.gap ??= { kind: "paused" }; // No change is reported until the watch has started.
-        watched.thread = this.#threadFor(bucket, folders.length);
-        watched.watch = watched.thread.watch(root, (event) => this.#noteEvent(bucket, event));
+        watched.watch = this.#thread.watch(root, (event) => this.#noteEvent(bucket, event));
       }
       watched.watch.cover(folders);
     } catch (error) {
@@ -327,12 +308,6 @@ export class FolderWatches implements FileChanges, Disposable {
     this.onFileEvent(bucket, path, how);
   }
 
-  #threadFor(bucket: string, folderCount: number): WatchThread {
-    return folderCount > SHARED_THREAD_FOLDERS_MAX && this.#ownThreads.size < OWN_THREADS_MAX
-      ? this.#ownThreads.getOrInsertComputed(bucket, () => new WatchThread())
-      : this.#ownThreads.get(bucket) ?? this.#sharedThread;
-  }
-
   #of(bucket: string): Watched {
     return this.#buckets.getOrInsertComputed(
       bucket,
@@ -359,11 +334,7 @@ function countReport(watched: Watched, key: string | undefined): void {
 
 function fail(watched: Watched, reason: string): void {
   stop(watched);
-  const isLimit = reason.includes("watch limit");
-  watched.gap = {
-    kind: "failed",
-    reason: isLimit ? "the system's limit fs.inotify.max_user_watches is too low" : reason,
-  };
+  watched.gap = { kind: "failed", reason };
 }
 
 function stop(watched: Watched): void {

@@ -4,10 +4,7 @@ import { folderPrefixOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { SearchScope } from "../../store/key_index.ts";
 import { directoryToPrefix, pathToKey } from "../files/key_path.ts";
 
-/**
- * Deno does not report an overflow of the kernel's queue, which has room for the events of about
- * 4,000 new files. A search that is half as far behind therefore reads all files.
- */
+/** A search that is more paths behind than this reads all files. */
 export const REPORTED_PATHS_MAX = 2_000;
 
 /** The sequence numbers of a path's last report, and of its last report as a folder. */

@@ -1,6 +1,6 @@
 /**
- * Recognizes edits in place among the watcher's events. Deno reports a write and a chmod alike as
- * "modify". On Linux it also reports "access" when a file that was open for writing is closed.
+ * Recognizes edits in place among the watcher's events. A write and a chmod are both "modify".
+ * On Linux, "access" follows when a file that was open for writing is closed.
  */
 
 import { LRUCache } from "lru-cache";

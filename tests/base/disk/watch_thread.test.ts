@@ -1,6 +1,10 @@
+// Tags: own-process
+
 /** Tests the worker that watches folders. */
 
 import { assertEquals } from "@std/assert";
+import { createInotifySource } from "../../../src/base/disk/event_sources.ts";
+import { openInotify } from "../../../src/base/disk/inotify.ts";
 import { WatchThread } from "../../../src/base/disk/watch_thread.ts";
 import { LINUX_ONLY } from "../../support/platform.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -97,3 +101,68 @@ Deno.test(
     assertEquals(await watch.expect({ path: "b" }), [{ how: "modify", path: "b", isFolder: true }]);
   },
 );
+
+const countInstances = () =>
+  [...Deno.readDirSync("/proc/self/fd")].filter(({ name }) => {
+    try {
+      return Deno.readLinkSync(`/proc/self/fd/${name}`) === "anon_inode:inotify";
+    } catch {
+      return false;
+    }
+  }).length;
+
+Deno.test("a watcher leaves no instance of inotify behind", LINUX_ONLY, async () => {
+  const before = countInstances();
+  {
+    await using watch = await openWatch("a");
+    assertEquals(countInstances(), before + 1);
+    watch.thread.isStalled(); // This sends a ping, which the end must not take for its own.
+  }
+  assertEquals(countInstances(), before);
+});
+
+Deno.test("two watches of one folder end independently", LINUX_ONLY, async () => {
+  await using watch = await openWatch("a");
+  const events = [];
+  {
+    using other = watch.thread.watch(`${watch.root}/a`, (it) => events.push(...it.changes ?? [it]));
+    other.cover([]);
+    await until(() => events.length > 0, "the second watch");
+    Deno.writeTextFileSync(`${watch.root}/a/first`, "text");
+    await until(() => events.some(({ path }) => path === "first"), "its event");
+  }
+  await watch.thread.findStallMs();
+  Deno.writeTextFileSync(`${watch.root}/a/second`, "text");
+  await watch.expect({ path: "a/first" });
+  await watch.expect({ path: "a/second" });
+});
+
+Deno.test("a watch is lost when its root is moved, and fails without one", LINUX_ONLY, async () => {
+  await using watch = await openWatch();
+  const root = `${watch.root}/root`;
+  Deno.mkdirSync(root);
+  const kinds = [];
+  watch.thread.watch(root, ({ kind }) => kinds.push(kind)).cover([]);
+  await until(() => kinds.length > 0, "the watch");
+  Deno.renameSync(root, `${root}.old`);
+  await until(() => kinds.length > 1, "the loss");
+  watch.thread.watch(root, ({ kind }) => kinds.push(kind)).cover([]);
+  await until(() => kinds.length > 2, "the failure");
+  assertEquals(kinds, ["covered", "lost", "failed"]);
+});
+
+Deno.test("an overflow of the kernel's queue is a loss", LINUX_ONLY, async () => {
+  await using temp = await TempDir.make();
+  const source = createInotifySource(openInotify);
+  let isLost = false;
+  const subscription = source.subscribe(temp.path, { onChange() {}, onLoss: () => isLost = true });
+  subscription.hold([temp.path]);
+  const paths = ["a", "b"].map((name) => `${temp.path}/${name}`);
+  for (const path of paths) Deno.writeTextFileSync(path, "");
+  const queued = Number(Deno.readTextFileSync("/proc/sys/fs/inotify/max_queued_events"));
+  // The kernel merges equal events that follow each other.
+  for (let n = 0; n <= queued; n++) Deno.chmodSync(paths[n % 2], 0o600);
+  await until(() => isLost, "the loss");
+  subscription.close();
+  await source.ping();
+});
