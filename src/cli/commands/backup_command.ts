@@ -181,6 +181,14 @@ async function requireRoom(run: Run): Promise<void> {
     if (disk.mayCompress && !need.isServerDisk) return;
     throw new StartError(await describeNoRoom(run, need, space, missingBytes));
   }
+  if (need.unlinkedBytes > 0 && !request.mayLink) {
+    run.log.notice(
+      `this run replaces the backup's hard links with ${
+        formatBytes(need.unlinkedBytes)
+      } of copies, ` +
+        "because a hard link changes when a program edits the file: add --link to save that space",
+    );
+  }
   for (const time of need.listDue(request.keepMs)) {
     await request.watch.pace(0);
     await Deno.remove(time.path, { recursive: true });

@@ -35,6 +35,8 @@ export interface BackupNeed {
   readonly releasedBytes: number;
   /** The space that it frees once, because hard links replace its copies. */
   readonly relinkedBytes: number;
+  /** The part of `writtenBytes` that replaces its hard links to the server's files. */
+  readonly unlinkedBytes: number;
   /** The files that this run moves to `.missing`, at the present time. */
   readonly dropped: DroppedFiles;
   readonly kept: readonly KeptRun[];

@@ -39,6 +39,7 @@ export class StoreNeed {
     sharedBytes: 0,
     releasedBytes: 0,
     relinkedBytes: 0,
+    unlinkedBytes: 0,
   };
   /** The previous backup's files whose content the source still has. */
   readonly #continued = new Map<string, "reused" | "copied">();
@@ -116,6 +117,7 @@ export class StoreNeed {
     const isShared = disk.canClone(path, stat) || canLink();
     if (!isShared) this.#totals.writtenBytes += bytes;
     else if (copy === undefined) this.#totals.sharedBytes += bytes;
+    if (!isShared && copy && isSameFile(copy.stat, stat)) this.#totals.unlinkedBytes += bytes;
   }
 
   /**

@@ -2,7 +2,7 @@
 
 /** Tests that a backup on the server's disk has its own bytes. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { execFileSync } from "node:child_process";
 import { globSync, readdirSync } from "node:fs";
@@ -54,7 +54,7 @@ async function open(kind: typeof KINDS[number], diskKind: DiskKind = "tmpfs") {
       const words = ["backup", `--data-dir=${dataDir}`, `--to=${to}`, "--json", ...flags];
       const { code, output } = await runInProcess(words);
       assertEquals(code, 0, output);
-      return JSON.parse(/^\{.*/m.exec(output)[0]);
+      return { ...JSON.parse(/^\{.*/m.exec(output)[0]), output };
     },
     saved: () => readdirSync(`${to}/photos`).sort(),
     [Symbol.asyncDispose]: () => held.disposeAsync(),
@@ -94,7 +94,10 @@ for (const kind of KINDS) {
     }
 
     // The backups of earlier releases have the same links.
-    assertEquals(listLinked((await it.backUp()).account), []);
+    const { account, output } = await it.backUp();
+    assertEquals(listLinked(account), []);
+    assertMatch(output, /replaces the backup's hard links with 3\.1 MB of copies.* add --link/);
+    assertNotMatch((await it.backUp()).output, /add --link/);
     editInPlace(`${it.folder}/b`);
     editInPlace(`${it.folder}/a`);
     await it.must("DELETE", `/photos/a?versionId=${headers.get("x-amz-version-id")}`);

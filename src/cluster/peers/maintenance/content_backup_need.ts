@@ -47,6 +47,7 @@ export async function measureContent(
     writtenBytes,
     releasedBytes,
     relinkedBytes: 0,
+    unlinkedBytes: 0,
     sharedBytes: 0,
     dropped: { timeMs: Date.now(), bytes: 0, buckets: new Map() },
     kept: [],
