@@ -1,6 +1,6 @@
 /**
- * A `deno lint` plugin that confines native calls to three modules. The program has `--allow-ffi`, so
- * Deno's permissions do not.
+ * A `deno lint` plugin that confines native calls to three modules. The program has `--allow-ffi`,
+ * so Deno's permissions do not.
  */
 
 const MODULES = [

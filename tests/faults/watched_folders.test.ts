@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { constants, existsSync, openSync } from "node:fs";
+import { WatchThread } from "../../src/base/disk/watch_thread.ts";
 import { ChildOutput, killChild, scriptOptions } from "../support/programs/child.ts";
 import { mayMount } from "../support/disks/mount.ts";
 import { ObjectClient } from "../support/clients/object_client.ts";
@@ -205,4 +206,24 @@ Deno.test("the status notices removed files without a request", { ignore }, asyn
   await server.expectStatus(/\b40 objects/);
   for (const path of paths.slice(10)) Deno.removeSync(path);
   await server.expectStatus(/\b10 objects/);
+});
+
+Deno.test("the unmount of a disk below a folder is not reported as a removal", {
+  ignore: ignore || !await mayMount(),
+}, async () => {
+  await using temp = await TempDir.make();
+  const disk = `${temp.path}/disk`;
+  Deno.mkdirSync(disk);
+  await using thread = new WatchThread();
+  const events = [];
+  await runTool(findTool("mount"), ["-t", "tmpfs", "zs3-test", disk]);
+  try {
+    thread.watch(temp.path, (event) => events.push(...event.changes ?? [event])).cover([disk]);
+    await until(() => events.length > 0, "the watch");
+  } finally {
+    await runTool(findTool("umount"), [disk]);
+  }
+  Deno.mkdirSync(`${temp.path}/later`);
+  await until(() => events.length > 1, "a later change");
+  assertEquals(events.slice(1), [{ how: "create", path: "later", isFolder: true }]);
 });

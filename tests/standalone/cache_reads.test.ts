@@ -2,7 +2,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
-import { BUSY_REQUESTS } from "../../src/standalone/objects/folder_watches.ts";
+import { BUSY_WRITES } from "../../src/standalone/objects/folder_watches.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
 import { at, BUCKET, createBucket, put } from "../contract/object_store/support.ts";
@@ -79,9 +79,9 @@ Deno.test("many writes pause the watch of a bucket, but many reads do not", asyn
   using stack = new DisposableStack();
   stack.defer(() => performance.now = now);
   performance.now = () => nowMs;
-  for (let n = 0; n < BUSY_REQUESTS; n++) (await store.open(at("key")))[Symbol.dispose]();
+  for (let n = 0; n < BUSY_WRITES; n++) (await store.open(at("key")))[Symbol.dispose]();
   assertEquals(fileChanges.findWatchGap(BUCKET), undefined);
-  await Promise.all(Array.from({ length: BUSY_REQUESTS }, () => store.delete(at("absent"))));
+  await Promise.all(Array.from({ length: BUSY_WRITES }, () => store.delete(at("absent"))));
   stack.dispose();
   assertEquals(fileChanges.findWatchGap(BUCKET), { kind: "paused" });
 });

@@ -14,17 +14,19 @@ export interface ChangeListener {
 
 export interface Subscription {
   /**
-   * Sets the watched folders, which start with the root. Returns a number for each one that can be
-   * watched. The number changes if the system knows that another directory has taken that path.
+   * Sets the watched folders, which start with the root, and returns those that can be watched.
+   * Linux gives each a number, which changes if another directory has taken the path.
    */
-  hold(folders: readonly string[]): Map<string, number>;
+  hold(folders: readonly string[]): Map<string, number | undefined>;
   close(): void;
 }
 
 export interface EventSource {
   subscribe(root: string, listener: ChangeListener): Subscription;
-  /** Resolves unless the source is stuck. By then, closed subscriptions have freed everything. */
-  ping(): Promise<void> | void;
+  /** Blocks while a thread of the source is stuck. */
+  ping?(): void;
+  /** Resolves when the source has freed everything. All subscriptions must be closed. */
+  whenClosed?(): Promise<void> | undefined;
 }
 
 /** Windows and macOS watch a whole tree at once. */
@@ -48,7 +50,7 @@ export function createTreeSource(): EventSource {
         onLoss();
       });
       return {
-        hold: (folders) => new Map(folders.map((path) => [path, 0])),
+        hold: (folders) => new Map(folders.map((path) => [path, undefined])),
         close() {
           if (!isClosed) watcher.close();
           isClosed = true;
@@ -66,13 +68,13 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
   const READ_PAUSE_MS = 10;
   /** A full read has at least this many events, even if their names have 255 bytes. */
   const BACKLOG_EVENTS_MIN = 60;
-  /** The masks of inotify(7). An unmount counts as a removal, and is always reported. */
+  /** The masks of inotify(7). IN_UNMOUNT is no change, because the files may soon be back. */
   const KINDS = [
     ["create", 0x100],
     ["modify", 0x2 | 0x4], // IN_MODIFY and IN_ATTRIB
     ["access", 0x8], // IN_CLOSE_WRITE
     ["rename", 0x40 | 0x80 | 0x800], // IN_MOVED_FROM, IN_MOVED_TO and IN_MOVE_SELF
-    ["remove", 0x200 | 0x400 | 0x2000], // IN_DELETE, IN_DELETE_SELF and IN_UNMOUNT
+    ["remove", 0x200 | 0x400], // IN_DELETE and IN_DELETE_SELF
   ] as const;
   const IN_IGNORED = 0x8000;
   const IN_ONLYDIR = 0x1000000;
@@ -82,7 +84,8 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
   /** ENOENT, EACCES and ENOTDIR. The parent's watch reports when such a folder becomes usable. */
   const UNUSABLE = [2, 13, 20];
   const ENOSPC = 28;
-  const TOO_FEW_INSTANCES = "the system's limit fs.inotify.max_user_instances is too low";
+  const TOO_FEW_INSTANCES =
+    "the limit fs.inotify.max_user_instances or that of open files is too low";
 
   /** The paths of each watch. Bind mounts can show one directory in several places. */
   const watches = new Map<number, Map<ChangeListener, string[]>>();
@@ -152,8 +155,9 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
       const listeners = new Set(watches.values().flatMap((it) => it.keys()));
       return listeners.forEach((listener) => listener.onLoss());
     }
-    if (mask & IN_IGNORED) return void watches.delete(watch);
-    const [how] = KINDS.find(([, bits]) => mask & bits) ?? ["other"] as const;
+    if (mask & IN_IGNORED) watches.delete(watch);
+    const [how] = KINDS.find(([, bits]) => mask & bits) ?? [];
+    if (how === undefined) return;
     for (const [listener, folders] of watches.get(watch) ?? []) {
       for (const folder of folders) {
         const path = name === "" ? folder : `${folder.replace(/\/$/, "")}/${name}`;
@@ -162,5 +166,5 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
     }
   }
 
-  return { subscribe, ping: () => watches.size === 0 ? reading : undefined };
+  return { subscribe, whenClosed: () => reading };
 }

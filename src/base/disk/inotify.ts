@@ -25,13 +25,13 @@ export interface Inotify {
 }
 
 /**
- * Returns undefined if the user has no instance left. `AclCalls.findObstacle` must have found none.
+ * Returns undefined if no instance or descriptor is left. Check `AclCalls.findObstacle` first.
  * The watcher's thread runs the text of this function, which may therefore refer only to globals.
  */
 export function openInotify(): Inotify | undefined {
   const IN_NONBLOCK_CLOEXEC = 0o2004000;
   const POLLIN = 1;
-  /** An event has a watch, a mask, a cookie and the length of its name, which is padded with NULs. */
+  /** An event has a watch, a mask, a cookie and the length of its NUL-padded name. */
   const HEADER_BYTES = 16;
   const READ_BYTES = 16_384;
   const library = Deno.dlopen("libc.so.6", {

@@ -13,7 +13,9 @@ export type WatchRequest =
     readonly folders: readonly string[];
   }
   | { readonly kind: "stop"; readonly id: number }
-  | { readonly kind: "ping" };
+  | { readonly kind: "ping" }
+  /** Ends all watches, and then the thread, which answers first. */
+  | { readonly kind: "close" };
 
 export interface PathChange {
   readonly how: Deno.FsEvent["kind"];
@@ -34,7 +36,7 @@ export type WatchEvent =
 
 interface Folder {
   /** See `Subscription.hold`. */
-  readonly number: number;
+  readonly number: number | undefined;
   readonly access: string;
   readonly device: number;
 }
@@ -50,7 +52,10 @@ interface Watch {
   readonly lastKinds: Map<string, string>;
 }
 
-export type WatchReply = (WatchEvent & { readonly id: number }) | { readonly kind: "pong" };
+export type WatchReply =
+  | (WatchEvent & { readonly id: number })
+  | { readonly kind: "pong" }
+  | { readonly kind: "closed" };
 
 /** Returns the handler of the thread's requests. */
 export function runWatchProgram(
@@ -72,8 +77,14 @@ export function runWatchProgram(
   return async (request) => {
     if (request.kind === "cover") return cover(request.id, request.root, request.folders);
     if (request.kind === "stop") return stop(request.id);
-    await source.ping();
-    reply({ kind: "pong" });
+    if (request.kind === "ping") {
+      attempt(() => source.ping?.());
+      return reply({ kind: "pong" });
+    }
+    for (const id of watches.keys()) stop(id);
+    await source.whenClosed?.();
+    reply({ kind: "closed" });
+    close();
   };
 
   function cover(id: number, root: string, wanted: readonly string[]): void {
@@ -84,15 +95,16 @@ export function runWatchProgram(
       const added: string[] = [];
       for (const [path, number] of watch.subscription.hold([root, ...wanted])) {
         const known = watch.folders.get(path);
-        const folder = known?.number === number ? known : examine(watch, path, number);
+        const isSame = known !== undefined && known.number === number;
+        const folder = isSame && number !== undefined ? known : examine(watch, path, number);
         if (folder === undefined) continue;
         folders.set(path, folder);
-        if (folder !== known) added.push(path);
+        if (!isSame) added.push(path);
       }
       if (!folders.has(root)) throw new Error("its directory cannot be examined");
       watch.folders = folders;
-      const devices = new Map(folders.entries().map(([path, { device }]) => [device, path]));
-      const isComplete = devices.entries().every(([device, path]) => isLocal(path, device));
+      const isComplete = Map.groupBy(folders, ([, { device }]) => device).entries()
+        .every(([device, [first]]) => isLocal(first?.[0] ?? root, device));
       reply({ kind: "covered", id, isComplete });
       // The new folders may have changed between their search and now.
       const changes = added.map((path) => changeOf(watch, "other", path, true));
@@ -116,7 +128,7 @@ export function runWatchProgram(
   }
 
   /** Returns undefined if the path has no directory that this process may examine. */
-  function examine({ root }: Watch, path: string, number: number): Folder | undefined {
+  function examine({ root }: Watch, path: string, number?: number): Folder | undefined {
     const stat = findStat(root, path);
     return stat?.isDirectory
       ? { number, access: accessOf(path, stat), device: stat.dev }
@@ -133,6 +145,10 @@ export function runWatchProgram(
       if (folders.get(path) !== undefined) doubtTree(watch, path);
       isFolder = true;
     }
+    // A moved folder reports under its old path until the next `cover`, so that proves no edit.
+    const parent = path.slice(0, path.lastIndexOf("/"));
+    const isEdit = how === "modify" || how === "access";
+    if (isEdit && folders.has(parent) && folders.get(parent) === undefined) how = "other";
     isFolder ??= how !== "remove" && findStat(root, path)?.isDirectory === true;
     lastKinds.set(path, how);
     if (changes.push(changeOf(watch, how, path, isFolder)) > 1) return;

@@ -18,7 +18,7 @@ const PING_INTERVAL_MS = 10_000;
 const PING_TIMEOUT_MS = 20_000;
 /** The time that a status report waits for the answer to a ping. */
 const PROMPT_ANSWER_MS = 2_000;
-/** A blocked worker cannot be ended, so each replacement may leak its memory and its watches. */
+/** A blocked worker cannot be ended, so it keeps its memory and its watches until it resumes. */
 const REPLACEMENTS_MAX = 8;
 
 export interface FolderWatch extends Disposable {
@@ -75,20 +75,25 @@ export class WatchThread implements AsyncDisposable {
     return pong !== undefined && pong === this.#pong ? this.#aliveMs : undefined;
   }
 
-  /** Lets the worker close its instance of inotify, which would otherwise outlive it. */
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const id of this.#listeners.keys()) this.#send({ kind: "stop", id });
-    this.#listeners.clear();
-    // The first answer may belong to a ping that preceded those requests.
-    if (await this.findStallMs() === undefined) await this.findStallMs();
-    this.#terminate();
+    const worker = this.#worker;
+    if (worker === undefined) return;
+    await waitAtMost(systemTimers, PROMPT_ANSWER_MS, this.#retire());
+    worker.terminate();
   }
 
-  #terminate(): void {
-    this.#worker?.terminate();
+  /** Lets the worker end itself, because terminating it would leak its instance of inotify. */
+  #retire(): Promise<void> {
+    const closed = Promise.withResolvers<void>();
+    this.#send({ kind: "close" });
+    if (this.#worker !== undefined) {
+      this.#worker.onmessage = ({ data }) => data.kind === "closed" && closed.resolve();
+      this.#worker.onerror = (event) => event.preventDefault();
+    }
     this.#worker = undefined;
     this.#endPing();
     this.#listeners.clear();
+    return closed.promise;
   }
 
   #ping(): void {
@@ -125,10 +130,11 @@ export class WatchThread implements AsyncDisposable {
   /** Ends all watches with the event. The next watch starts another worker. */
   #restart(event: WatchEvent): void {
     this.#notifyAll(event);
-    this.#terminate();
+    void this.#retire();
   }
 
   #receive(reply: WatchReply): void {
+    if (reply.kind === "closed") return;
     if (reply.kind !== "pong") return this.#listeners.get(reply.id)?.(reply);
     // Events may have been dropped during a stall, which only Linux reports.
     if (this.isStalled()) this.#notifyAll({ kind: "lost" });

@@ -31,11 +31,11 @@ const WATCHED_FOLDERS_MAX = 10_000;
 /** A bucket that was busy more recently is not watched yet. */
 const BUSY_MS = 10_000;
 /** The number of writes within `BUSY_MS` that makes a bucket busy. */
-export const BUSY_REQUESTS = 1_000;
+export const BUSY_WRITES = 1_000;
 /** The time after a write in which the events of its path are attributed to the request. */
 const OWN_EVENT_MS = 2_000;
 const OWN_PATHS_MAX = 4_096;
-/** An older watch is restarted, because some systems end one without an event. */
+/** An older watch is restarted, because an unmount ends it unnoticed. */
 const WATCH_MS_MAX = 12 * 3_600_000;
 const INCOMPLETE = "a network share or a pool of disks does not report every change";
 const STALLED = "the watcher does not respond; restart zs3 if that lasts";
@@ -53,8 +53,8 @@ interface Watched {
   busyMs: number;
   /** The time at which the watch started, or undefined until it has. */
   startedMs?: number | undefined;
-  /** The number of requests since a recent time. */
-  requests?: { count: number; readonly sinceMs: number };
+  /** The number of writes since a recent time. */
+  writes?: { count: number; readonly sinceMs: number };
   gap?: WatchGap | undefined;
   watch?: FolderWatch | undefined;
 }
@@ -135,7 +135,7 @@ export class FolderWatches implements FileChanges, AsyncDisposable {
       const start = { revision: watched.revision, startedMs: Date.now() };
       if (last?.revision === start.revision && !this.#isRoutineDue(last.startedMs)) return;
       await cursor.searchAll(search);
-      // The next search resumes a watch that many requests have paused.
+      // The next search resumes a watch that many writes have paused.
       last = watched.gap?.kind === "paused" && watched.watch === undefined ? undefined : start;
     };
   }
@@ -189,7 +189,7 @@ export class FolderWatches implements FileChanges, AsyncDisposable {
     const watched = this.#buckets.get(bucket);
     if (watched === undefined) return;
     watched.revision++;
-    this.#countRequest(bucket, watched);
+    this.#countWrite(bucket, watched);
     if (watched.watch === undefined) return;
     const path = keyToPath(key);
     const nowMs = performance.now();
@@ -232,12 +232,12 @@ export class FolderWatches implements FileChanges, AsyncDisposable {
     return this.#window === undefined || admitsAgain(this.#window, searchedMs, Date.now());
   }
 
-  #countRequest(bucket: string, watched: Watched): void {
+  #countWrite(bucket: string, watched: Watched): void {
     const nowMs = performance.now();
-    if (watched.requests === undefined || nowMs - watched.requests.sinceMs > BUSY_MS) {
-      watched.requests = { count: 0, sinceMs: nowMs };
+    if (watched.writes === undefined || nowMs - watched.writes.sinceMs > BUSY_MS) {
+      watched.writes = { count: 0, sinceMs: nowMs };
     }
-    if (++watched.requests.count % BUSY_REQUESTS === 0) this.noteChange(bucket);
+    if (++watched.writes.count % BUSY_WRITES === 0) this.noteChange(bucket);
   }
 
   /** Starts the watch, or makes it cover the directories that the catalog has now. */

@@ -114,11 +114,44 @@ const countInstances = () =>
 Deno.test("a watcher leaves no instance of inotify behind", LINUX_ONLY, async () => {
   const before = countInstances();
   {
-    await using watch = await openWatch("a");
+    await using _watch = await openWatch("a");
     assertEquals(countInstances(), before + 1);
-    watch.thread.isStalled(); // This sends a ping, which the end must not take for its own.
   }
   assertEquals(countInstances(), before);
+
+  await using watch = await openWatch("a");
+  const now = performance.now;
+  watch.thread.isStalled(); // This sends a ping, which then seems to be overdue.
+  performance.now = () => now.call(performance) + 60_000;
+  watch.thread.isStalled();
+  performance.now = now;
+  await until(() => countInstances() === before, "the end of the replaced worker");
+});
+
+Deno.test("a ping between the only watch and its successor is answered", async () => {
+  await using temp = await TempDir.make();
+  await using thread = new WatchThread();
+  const kinds = [];
+  const start = () => thread.watch(temp.path, ({ kind }) => kinds.push(kind));
+  const first = start();
+  first.cover([]);
+  await until(() => kinds.length === 1, "the watch");
+  first[Symbol.dispose]();
+  thread.isStalled();
+  start().cover([]);
+  await until(async () => await thread.findStallMs() === undefined, "the answer");
+  await until(() => kinds.length > 1, "the second watch");
+  assertEquals(kinds, ["covered", "covered"]);
+});
+
+Deno.test("a write in a folder that has left is no edit of its old path", LINUX_ONLY, async () => {
+  await using watch = await openWatch("a", "a/b");
+  await using outside = await TempDir.make();
+  Deno.renameSync(`${watch.root}/a`, `${outside.path}/a`);
+  Deno.writeTextFileSync(`${outside.path}/a/b/file`, "text");
+  Deno.writeTextFileSync(`${watch.root}/last`, "text");
+  const events = (await watch.expect({ path: "last" })).filter(({ path }) => path === "a/b/file");
+  assertEquals(new Set(events.map(({ how }) => how)), new Set(["create", "other"]));
 });
 
 Deno.test("two watches of one folder end independently", LINUX_ONLY, async () => {
@@ -164,5 +197,5 @@ Deno.test("an overflow of the kernel's queue is a loss", LINUX_ONLY, async () =>
   for (let n = 0; n <= queued; n++) Deno.chmodSync(paths[n % 2], 0o600);
   await until(() => isLost, "the loss");
   subscription.close();
-  await source.ping();
+  await source.whenClosed();
 });
