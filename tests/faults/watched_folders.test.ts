@@ -216,14 +216,17 @@ Deno.test("the unmount of a disk below a folder is not reported as a removal", {
   Deno.mkdirSync(disk);
   await using thread = new WatchThread();
   const events = [];
+  const watch = thread.watch(temp.path, (event) => events.push(...event.changes ?? [event]));
   await runTool(findTool("mount"), ["-t", "tmpfs", "zs3-test", disk]);
   try {
-    thread.watch(temp.path, (event) => events.push(...event.changes ?? [event])).cover([disk]);
+    watch.cover([disk]);
     await until(() => events.length > 0, "the watch");
   } finally {
     await runTool(findTool("umount"), [disk]);
   }
+  watch.cover([disk]);
+  await until(() => events.length > 1, "the extended watch");
   Deno.mkdirSync(`${temp.path}/later`);
-  await until(() => events.length > 1, "a later change");
-  assertEquals(events.slice(1), [{ how: "create", path: "later", isFolder: true }]);
+  await until(() => events.some(({ path }) => path === "later"), "a later change");
+  assertEquals(events.map(({ kind, path }) => kind ?? path), ["covered", "covered", "later"]);
 });

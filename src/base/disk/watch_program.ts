@@ -47,6 +47,8 @@ interface Watch {
   readonly subscription: Subscription;
   /** The covered folders. The value is undefined if the folder may have been replaced. */
   folders: Map<string, Folder | undefined>;
+  /** The folders that have left their paths, and report under those until the next `cover`. */
+  readonly moved: Set<string>;
   /** The changes that have not been sent yet, and the last kind of change of each of their paths. */
   readonly changes: PathChange[];
   readonly lastKinds: Map<string, string>;
@@ -95,14 +97,16 @@ export function runWatchProgram(
       const added: string[] = [];
       for (const [path, number] of watch.subscription.hold([root, ...wanted])) {
         const known = watch.folders.get(path);
-        const isSame = known !== undefined && known.number === number;
-        const folder = isSame && number !== undefined ? known : examine(watch, path, number);
+        const isSame = number !== undefined && known?.number === number;
+        const folder = isSame ? known : examine(watch, path, number);
         if (folder === undefined) continue;
         folders.set(path, folder);
-        if (!isSame) added.push(path);
+        // A mount or an unmount gives a known folder another number, but is no change of its files.
+        if (known === undefined) added.push(path);
       }
       if (!folders.has(root)) throw new Error("its directory cannot be examined");
       watch.folders = folders;
+      watch.moved.clear();
       const isComplete = Map.groupBy(folders, ([, { device }]) => device).entries()
         .every(([device, [first]]) => isLocal(first?.[0] ?? root, device));
       reply({ kind: "covered", id, isComplete });
@@ -121,8 +125,15 @@ export function runWatchProgram(
       onChange: (how, path, isFolder) => note(watch, how, path, isFolder),
       onLoss: () => lose(id),
     });
-    const changes: PathChange[] = [];
-    const watch = { id, root, subscription, folders: new Map(), changes, lastKinds: new Map() };
+    const watch: Watch = {
+      id,
+      root,
+      subscription,
+      folders: new Map(),
+      moved: new Set(),
+      changes: [],
+      lastKinds: new Map(),
+    };
     watches.set(id, watch);
     return watch;
   }
@@ -137,18 +148,18 @@ export function runWatchProgram(
 
   /** Sends the changes in batches. */
   function note(watch: Watch, how: PathChange["how"], path: string, isFolder?: boolean): void {
-    const { id, root, folders, changes, lastKinds } = watch;
+    const { id, root, folders, moved, changes, lastKinds } = watch;
     if (how === "modify" && lastKinds.get(path) === how) return;
+    const isInPlace = how === "modify" || how === "access";
     if (folders.has(path)) {
-      if (hasKeptAccess(watch, how, path)) return;
+      if (isInPlace && hasKeptAccess(watch, path)) return;
       if (path === root) return lose(id);
-      if (folders.get(path) !== undefined) doubtTree(watch, path);
+      const isKnown = isInPlace ? folders.get(path) === undefined : moved.has(path);
+      if (!isKnown) doubtTree(watch, path, !isInPlace);
       isFolder = true;
     }
-    // A moved folder reports under its old path until the next `cover`, so that proves no edit.
-    const parent = path.slice(0, path.lastIndexOf("/"));
-    const isEdit = how === "modify" || how === "access";
-    if (isEdit && folders.has(parent) && folders.get(parent) === undefined) how = "other";
+    // The file that was written is not the one that has this path now.
+    if (isInPlace && moved.has(path.slice(0, path.lastIndexOf("/")))) how = "other";
     isFolder ??= how !== "remove" && findStat(root, path)?.isDirectory === true;
     lastKinds.set(path, how);
     if (changes.push(changeOf(watch, how, path, isFolder)) > 1) return;
@@ -159,15 +170,17 @@ export function runWatchProgram(
   }
 
   /** Returns whether only the times of a covered folder have changed. */
-  function hasKeptAccess({ root, folders }: Watch, how: PathChange["how"], path: string): boolean {
-    const stat = how === "modify" || how === "access" ? findStat(root, path) : undefined;
+  function hasKeptAccess({ root, folders }: Watch, path: string): boolean {
+    const stat = findStat(root, path);
     return stat !== undefined && accessOf(path, stat) === folders.get(path)?.access;
   }
 
-  function doubtTree({ folders }: Watch, path: string): void {
+  function doubtTree({ folders, moved }: Watch, path: string, isMoved: boolean): void {
     const prefix = `${path}/`;
     for (const other of folders.keys()) {
-      if (other === path || other.startsWith(prefix)) folders.set(other, undefined);
+      if (other !== path && !other.startsWith(prefix)) continue;
+      folders.set(other, undefined);
+      if (isMoved) moved.add(other);
     }
   }
 

@@ -199,3 +199,12 @@ Deno.test("an overflow of the kernel's queue is a loss", LINUX_ONLY, async () =>
   subscription.close();
   await source.whenClosed();
 });
+
+Deno.test("a write in a folder whose mode has just changed is an edit", LINUX_ONLY, async () => {
+  await using watch = await openWatch("a");
+  Deno.chmodSync(`${watch.root}/a`, 0o750);
+  await watch.expect({ path: "a" });
+  Deno.writeTextFileSync(`${watch.root}/a/file`, "text");
+  await watch.expect({ how: "modify", path: "a/file" });
+  await watch.expect({ how: "access", path: "a/file" });
+});
