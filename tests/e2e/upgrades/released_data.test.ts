@@ -27,7 +27,7 @@ import {
   USER_SECRET,
 } from "../../support/releases/release_data.ts";
 import { COMMITS, isTestedRelease, releasesSince } from "../../support/releases/last_release.ts";
-import { expectFaults } from "../../support/internal_errors.ts";
+import { DAMAGED_READ, expectFaults } from "../../support/internal_errors.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
@@ -179,7 +179,7 @@ for (const release of releasesSince("1.0.0-rc.3").filter(isTestedRelease)) {
 
 for (const release of releasesSince("1.0.0-rc.4").filter(isTestedRelease)) {
   Deno.test(`data of ${release}: its piece sums prove the sound part of a damaged file`, async () => {
-    expectFaults(/damaged/);
+    expectFaults(/damaged/, DAMAGED_READ);
     await using cleanup = new AsyncDisposableStack();
     await extractDisks(release, cleanup);
     await Deno.remove(`${DISKS_ROOT}/mirror`, { recursive: true });
