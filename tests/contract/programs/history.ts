@@ -38,7 +38,8 @@ const STATES_SHOWN = 3;
 /** Throws unless some order of the concurrent steps explains every outcome. */
 export function checkHistory(world: World, history: readonly Entry[]): void {
   checkListings(history);
-  const violation = findViolation(world, history);
+  const applied = history.filter((entry) => !isBelowRenamedFile(world, history, entry));
+  const violation = findViolation(world, applied);
   if (violation === undefined) return;
   const { operation: { action, returnedAt }, states, isUndecided } = violation;
   const keys = keysOf(action.call);
@@ -57,6 +58,15 @@ export function checkHistory(world: World, history: readonly Entry[]): void {
     ...new Set(predictions),
     describeHistory(history.filter(({ calledAt }) => calledAt < returnedAt), action.call),
   ].join("\n"));
+}
+
+/** In a served folder, a file that was renamed keeps its name, and a write below it is refused. */
+function isBelowRenamedFile({ features }: World, history: readonly Entry[], write: Entry): boolean {
+  if (write.outcome.error !== "ObjectParentIsFile" || features.place === "data") return false;
+  return history.some(({ call, outcome, calledAt }) =>
+    call.do === "rename" && outcome.error === undefined && calledAt < write.returnedAt &&
+    write.call.key.startsWith(`${call.key}/`)
+  );
 }
 
 /**

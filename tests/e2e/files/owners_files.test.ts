@@ -142,6 +142,16 @@ Deno.test("an uploaded file gives way to a folder, until the owner edits it", as
   assertEquals(it.list(), ["%~=a", "a", "a/b", "a/c", "edited"]);
 });
 
+Deno.test("a renamed file keeps its name, as if its owner had moved it", async () => {
+  await using it = await open();
+  await it.must("PUT", "/home/draft", "text");
+  await it.must("PUT", "/home/notes?renameObject", undefined, {
+    "x-amz-rename-source": "home/draft",
+  });
+  assertEquals((await it.send("PUT", "/home/notes/today", "today")).status, 409);
+  assertEquals(it.list(), ["notes"]);
+});
+
 Deno.test("a restore returns a key below the name of the owner's file", async () => {
   await using it = await open();
   await it.must("PUT", "/home/notes/old", "old");

@@ -53,7 +53,10 @@ export async function verify(owner: Owner, random: SeededRandom): Promise<void> 
   const flags = ["--read", ...random.oneIn(2) ? ["--delete-extra"] : []];
   const result = await owner.run(...VERIFY, ...flags);
   if (result.code !== 0) return;
-  const missing = findUncopied(owner.machine.mirror, owner.objects());
+  // Until the owner decides, an edit that looks like damage is not the content of its object.
+  const decided = [...owner.objects()]
+    .filter(([, content]) => !(owner.hasUndecidedEdit && content.startsWith("E")));
+  const missing = findUncopied(owner.machine.mirror, new Map(decided));
   owner.expectNone("verify names every object that the mirror lacks", unnamed(result, missing));
 }
 
