@@ -9,5 +9,6 @@ randomProgramsTest("a server with one thread", {
   threads: [1],
   // Seeds 2, 3, 8 and 11 delete the two newest versions of a key in one batch.
   // Seeds 5 and 41 append, and the second one has a mirror.
-  seeds: [2, 3, 5, 8, 9, 11, 41],
+  // The last seed writes below a renamed file in a served folder.
+  seeds: [2, 3, 5, 8, 9, 11, 41, 186134049],
 });
