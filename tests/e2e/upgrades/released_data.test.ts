@@ -305,7 +305,7 @@ async function testDisks(release: string, step): Promise<void> {
 
   const hasPast = release !== "0.4.0";
   const sources = {
-    mirror: [`--from=${DISKS_ROOT}/mirror`, ...(hasPast ? ["--detached"] : [])],
+    mirror: [`--from=${DISKS_ROOT}/mirror`, "--detached"],
     "whole-server copy": [`--from=${offsite.url}/copy`, "--detached", ...REMOTE_KEYS],
   };
   for (const [name, flags] of Object.entries(sources)) {
@@ -313,13 +313,7 @@ async function testDisks(release: string, step): Promise<void> {
       await using temp = await TempDir.make();
       const dataDir = `${temp.path}/data`;
       await assertSucceeds(
-        [
-          ...(hasPast ? [] : ["replication"]),
-          "restore",
-          "--all",
-          `--data-dir=${dataDir}`,
-          ...flags,
-        ],
+        ["restore", "--all", `--data-dir=${dataDir}`, ...flags],
         environment,
       );
       await using server = await Program.start({ dataDir, environment });
