@@ -22,7 +22,7 @@ const SERVER = import.meta.resolve("../support/programs/hurried_server.ts");
 /**
  * Serves and mirrors `ROOT/photos` as an ordinary user, in a namespace with its own watch limit.
  */
-async function serve(root: string, watchesMax: number) {
+async function serve(root: string, watchesMax: number, ...denoFlags: string[]) {
   const options = scriptOptions(SERVER, [
     ...["--host=127.0.0.1", "--port=0", "--threads=1", "--disk-alert=100"],
     `--data-dir=${root}/data`,
@@ -31,7 +31,8 @@ async function serve(root: string, watchesMax: number) {
   ], {});
   const script = `echo ${watchesMax} >/proc/sys/user/max_inotify_watches &&
     exec unshare --user --map-user=1000 --map-group=1000 "$@"`;
-  const args = ["-Ur", "/bin/sh", "-c", script, "sh", Deno.execPath(), ...options.args];
+  const denoArgs = options.args.toSpliced(1, 0, ...denoFlags);
+  const args = ["-Ur", "/bin/sh", "-c", script, "sh", Deno.execPath(), ...denoArgs];
   const child = new Deno.Command("unshare", { ...options, args }).spawn();
   const output = new ChildOutput(child, /^zs3 ready (\S+)\n/m);
   const [, url] = await output.ready;
@@ -114,6 +115,18 @@ Deno.test("a folder that cannot be watched is searched, and the status says why"
   await server.expectStatus(/photos: .* every \d+ seconds, because .*max_user_watches/);
 });
 
+Deno.test("without --allow-ffi, a folder is searched, and the status says why", {
+  ignore,
+}, async () => {
+  await using temp = await TempDir.make();
+  makeFolders(`${temp.path}/photos`, 2);
+  await using server = await serve(temp.path, 1000, "--deny-ffi");
+  await server.expectCopy("1/file", "new");
+  await server.expectCopy("1/file", "edited");
+  assertEquals(await server.countWatches(), 0);
+  await server.expectStatus(/photos: .* every \d+ seconds, because .*without --allow-ffi/);
+});
+
 Deno.test("a new pipe delays neither requests nor SIGTERM", { ignore }, async () => {
   using _copies = letCopiesRun();
   await using temp = await TempDir.make();
@@ -145,7 +158,6 @@ Deno.test(
       return JSON.parse(stdout).replication?.[0];
     };
     await until(async () => (await report())?.isWatched, "a watched copy");
-    await runTool(findTool("mkfifo"), [`${photos}/0/pipe`]);
     const writtenMs = Date.now();
     await Deno.writeTextFile(`${photos}/0/during`, "the stall");
     const { state, currentAsOf } = await report();

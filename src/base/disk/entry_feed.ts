@@ -42,7 +42,7 @@ export class EntryFeed implements Disposable {
     // The watch gets another number if the path leads to another directory, as after a mount.
     if (this.#isClosed || this.#inotify.watch(this.#path, WATCH_MASK) !== this.#watch) return;
     const names: string[] = [];
-    for (let events; (events = this.#inotify.read()).length > 0;) {
+    for (let events = this.#inotify.read(); events.length > 0; events = this.#inotify.read()) {
       for (const { mask, name } of events) {
         if ((mask & ENTRY_EVENTS) === 0) return undefined;
         names.push(name);

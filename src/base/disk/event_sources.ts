@@ -17,14 +17,14 @@ export interface Subscription {
    * Sets the watched folders, which start with the root, and returns those that can be watched.
    * Linux gives each a number, which changes if another directory has taken the path.
    */
-  hold(folders: readonly string[]): Map<string, number | undefined>;
+  setFolders(folders: readonly string[]): Map<string, number | undefined>;
   close(): void;
 }
 
 export interface EventSource {
   subscribe(root: string, listener: ChangeListener): Subscription;
-  /** Blocks while a thread of the source is stuck. */
-  ping?(): void;
+  /** Waits for the events that are already queued, which takes long if the source is stuck. */
+  catchUp(): Promise<void> | void;
   /** Resolves when the source has freed everything. All subscriptions must be closed. */
   whenClosed?(): Promise<void> | undefined;
 }
@@ -50,7 +50,7 @@ export function createTreeSource(): EventSource {
         onLoss();
       });
       return {
-        hold: (folders) => new Map(folders.map((path) => [path, undefined])),
+        setFolders: (folders) => new Map(folders.map((path) => [path, undefined])),
         close() {
           if (!isClosed) watcher.close();
           isClosed = true;
@@ -58,7 +58,7 @@ export function createTreeSource(): EventSource {
       };
     },
     // This blocks for as long as Deno's event thread is stuck or has a backlog.
-    ping: () => Deno.watchFs([]).close(),
+    catchUp: () => Deno.watchFs([]).close(),
   };
 }
 
@@ -91,6 +91,8 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
   const watches = new Map<number, Map<ChangeListener, string[]>>();
   let inotify: Inotify | undefined;
   let reading: Promise<void> | undefined;
+  /** The callers of `catchUp`, who wait for a read that empties the queue. */
+  const waiters: (() => void)[] = [];
 
   function subscribe(root: string, listener: ChangeListener): Subscription {
     const held = new Set<number>();
@@ -104,7 +106,7 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
         inotify?.unwatch(watch);
       }
     };
-    const hold = (folders: readonly string[]): Map<string, number> => {
+    const setFolders = (folders: readonly string[]): Map<string, number> => {
       const instance = inotify ??= open();
       if (instance === undefined) throw new Error(TOO_FEW_INSTANCES);
       const numbers = new Map<string, number>();
@@ -126,7 +128,7 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
       release((watch) => paths.has(watch));
       return numbers;
     };
-    return { hold, close: () => release(() => false) };
+    return { setFolders, close: () => release(() => false) };
   }
 
   function failure(errno: number): Error {
@@ -144,10 +146,16 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
       const events = instance.read();
       events.forEach(dispatch);
       if (events.length >= BACKLOG_EVENTS_MIN) continue;
+      for (const resolve of waiters.splice(0)) resolve();
       await new Promise((resolve) => setTimeout(resolve, READ_PAUSE_MS));
     }
     instance.close();
     inotify = reading = undefined;
+    for (const resolve of waiters.splice(0)) resolve();
+  }
+
+  async function catchUp(): Promise<void> {
+    if (inotify?.hasEvents()) await new Promise<void>((resolve) => waiters.push(resolve));
   }
 
   function dispatch({ watch, mask, name }: InotifyEvent): void {
@@ -166,5 +174,5 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
     }
   }
 
-  return { subscribe, whenClosed: () => reading };
+  return { subscribe, catchUp, whenClosed: () => reading };
 }

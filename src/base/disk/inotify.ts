@@ -19,6 +19,7 @@ export interface Inotify {
   unwatch(watch: number): void;
   /** Takes the oldest events from the queue. It does not block, and returns none if it is empty. */
   read(): InotifyEvent[];
+  hasEvents(): boolean;
   /** Resolves when the queue may have an event. `close` must not be called until then. */
   wait(): Promise<unknown>;
   close(): void;
@@ -38,7 +39,13 @@ export function openInotify(): Inotify | undefined {
     inotify_init1: { parameters: ["i32"], result: "i32" },
     inotify_add_watch: { parameters: ["i32", "buffer", "u32"], result: "i32" },
     inotify_rm_watch: { parameters: ["i32", "i32"], result: "i32" },
-    poll: { parameters: ["buffer", "usize", "i32"], result: "i32", nonblocking: true },
+    poll: { parameters: ["buffer", "usize", "i32"], result: "i32" },
+    wait: {
+      name: "poll",
+      parameters: ["buffer", "usize", "i32"],
+      result: "i32",
+      nonblocking: true,
+    },
     read: { parameters: ["i32", "buffer", "usize"], result: "isize" },
     close: { parameters: ["i32"], result: "i32" },
     __errno_location: { parameters: [], result: "pointer" },
@@ -71,7 +78,8 @@ export function openInotify(): Inotify | undefined {
       }
       return events;
     },
-    wait: () => libc.poll(Int32Array.of(descriptor, POLLIN), 1n, -1),
+    hasEvents: () => libc.poll(Int32Array.of(descriptor, POLLIN), 1n, 0) > 0,
+    wait: () => libc.wait(Int32Array.of(descriptor, POLLIN), 1n, -1),
     close() {
       libc.close(descriptor);
       library.close();

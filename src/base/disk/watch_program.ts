@@ -13,6 +13,7 @@ export type WatchRequest =
     readonly folders: readonly string[];
   }
   | { readonly kind: "stop"; readonly id: number }
+  /** Asks for a pong, which follows the changes that the system has queued until now. */
   | { readonly kind: "ping" }
   /** Ends all watches, and then the thread, which answers first. */
   | { readonly kind: "close" };
@@ -35,7 +36,7 @@ export type WatchEvent =
   | { readonly kind: "failed"; readonly reason: string };
 
 interface Folder {
-  /** See `Subscription.hold`. */
+  /** See `Subscription.setFolders`. */
   readonly number: number | undefined;
   readonly access: string;
   readonly device: number;
@@ -80,7 +81,8 @@ export function runWatchProgram(
     if (request.kind === "cover") return cover(request.id, request.root, request.folders);
     if (request.kind === "stop") return stop(request.id);
     if (request.kind === "ping") {
-      attempt(() => source.ping?.());
+      await attempt(() => source.catchUp());
+      watches.forEach(sendChanges);
       return reply({ kind: "pong" });
     }
     for (const id of watches.keys()) stop(id);
@@ -95,7 +97,7 @@ export function runWatchProgram(
       const watch = watches.get(id) ?? start(id, root);
       const folders = new Map<string, Folder>();
       const added: string[] = [];
-      for (const [path, number] of watch.subscription.hold([root, ...wanted])) {
+      for (const [path, number] of watch.subscription.setFolders([root, ...wanted])) {
         const known = watch.folders.get(path);
         const isSame = number !== undefined && known?.number === number;
         const folder = isSame ? known : examine(watch, path, number);
@@ -162,11 +164,13 @@ export function runWatchProgram(
     if (isInPlace && moved.has(path.slice(0, path.lastIndexOf("/")))) how = "other";
     isFolder ??= how !== "remove" && findStat(root, path)?.isDirectory === true;
     lastKinds.set(path, how);
-    if (changes.push(changeOf(watch, how, path, isFolder)) > 1) return;
-    setTimeout(() => {
-      lastKinds.clear();
-      reply({ kind: "changed", id, changes: changes.splice(0) });
-    }, BATCH_MS);
+    changes.push(changeOf(watch, how, path, isFolder));
+    if (changes.length === 1) setTimeout(() => sendChanges(watch), BATCH_MS);
+  }
+
+  function sendChanges({ id, changes, lastKinds }: Watch): void {
+    lastKinds.clear();
+    if (changes.length > 0) reply({ kind: "changed", id, changes: changes.splice(0) });
   }
 
   /** Returns whether only the times of a covered folder have changed. */

@@ -66,7 +66,10 @@ export class WatchThread implements AsyncDisposable {
     return false;
   }
 
-  /** Returns the time since which events may be held up, unless the worker answers promptly. */
+  /**
+   * Waits until the listeners have received the changes that the system has queued. If the worker
+   * does not answer promptly, returns the time since which events may be held up.
+   */
   async findStallMs(): Promise<number | undefined> {
     this.#ping();
     const pong = this.#pong;

@@ -2,7 +2,7 @@
 
 /** Tests the worker that watches folders. */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { createInotifySource } from "../../../src/base/disk/event_sources.ts";
 import { openInotify } from "../../../src/base/disk/inotify.ts";
 import { WatchThread } from "../../../src/base/disk/watch_thread.ts";
@@ -28,7 +28,8 @@ async function openWatch(...names: string[]) {
     return expect({ kind: "covered" });
   };
   await cover(...names, "gone");
-  return { root, thread, expect, cover, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+  const dispose = () => stack.disposeAsync();
+  return { root, thread, events, expect, cover, [Symbol.asyncDispose]: dispose };
 }
 
 Deno.test("a watch reports relative paths, removals, and a loss after a stall", async () => {
@@ -144,6 +145,31 @@ Deno.test("a ping between the only watch and its successor is answered", async (
   assertEquals(kinds, ["covered", "covered"]);
 });
 
+Deno.test("the answer to a ping follows all earlier changes", LINUX_ONLY, async () => {
+  await using watch = await openWatch();
+  // The larger bursts need several reads of the queue.
+  for (const count of [1, 1, 1, 1000, 1, 2000]) {
+    const paths = Array.from({ length: count }, () => crypto.randomUUID());
+    for (const path of paths) Deno.writeTextFileSync(`${watch.root}/${path}`, "");
+    await until(async () => await watch.thread.findStallMs() === undefined, "the answer");
+    assertEquals(new Set(watch.events.splice(0).map(({ path }) => path)), new Set(paths));
+  }
+});
+
+Deno.test("a worker that is late to answer dates the last known state", LINUX_ONLY, async () => {
+  await using watch = await openWatch();
+  await until(async () => await watch.thread.findStallMs() === undefined, "the first answer");
+  const answeredMs = Date.now();
+  const now = performance.now;
+  const waiting = watch.thread.findStallMs(); // This sends a ping, which then seems to be late.
+  performance.now = () => now.call(performance) + 5_000;
+  const stalled = watch.thread.findStallMs();
+  performance.now = now;
+  const sinceMs = await stalled;
+  assert(sinceMs > 0 && sinceMs <= answeredMs + 1, String(sinceMs));
+  await waiting;
+});
+
 Deno.test("a write in a folder that has left is no edit of its old path", LINUX_ONLY, async () => {
   await using watch = await openWatch("a", "a/b");
   await using outside = await TempDir.make();
@@ -189,7 +215,7 @@ Deno.test("an overflow of the kernel's queue is a loss", LINUX_ONLY, async () =>
   const source = createInotifySource(openInotify);
   let isLost = false;
   const subscription = source.subscribe(temp.path, { onChange() {}, onLoss: () => isLost = true });
-  subscription.hold([temp.path]);
+  subscription.setFolders([temp.path]);
   const paths = ["a", "b"].map((name) => `${temp.path}/${name}`);
   for (const path of paths) Deno.writeTextFileSync(path, "");
   const queued = Number(Deno.readTextFileSync("/proc/sys/fs/inotify/max_queued_events"));
