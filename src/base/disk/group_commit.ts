@@ -75,7 +75,7 @@ interface Connection {
 
 const PAGE_BYTES = 4096;
 const LOG_PAGES_MAX = 4000;
-const EMPTY_LOG = "PRAGMA busy_timeout = 200; PRAGMA wal_checkpoint(TRUNCATE)";
+const TRUNCATE_LOG = "PRAGMA busy_timeout = 200; PRAGMA wal_checkpoint(TRUNCATE)";
 const DATABASE_BYTES =
   "SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size";
 
@@ -254,7 +254,7 @@ export class GroupCommit {
     const isShort = this.exclusive || (onReconnect && isExhausted(dirname(path)));
     if (isShort) return reclaimLog(dirname(path), `${path}-wal`, close);
     // Closing empties the log only if no reader is connected, such as a worker that is starting.
-    unlessThrown(Error, () => this.#database.exec(EMPTY_LOG));
+    unlessThrown(Error, () => this.#database.exec(TRUNCATE_LOG));
     close();
   }
 
