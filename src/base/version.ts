@@ -1,5 +1,5 @@
 /** The only place that holds the version number. A release is the commit with the tag `vNUMBER`. */
-export const VERSION_NUMBER = "1.0.0-rc.4";
+export const VERSION_NUMBER = "1.0.0-rc.5";
 
 /**
  * SemVer build metadata, which scripts/build/stage.ts replaces: empty for a release, and otherwise
