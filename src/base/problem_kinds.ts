@@ -273,14 +273,14 @@ export const PROBLEM_TOPICS = {
       remedy: "Run `zs3 repair` with `--keep=file` or `--keep=copy`.",
     },
     "scrub-finding": {
-      title: "The scrub found a fault that it cannot repair",
+      title: "The check of all data (scrub) found a fault that it cannot repair",
       safety: "The named item may be unreadable. The scrub has left it as it is",
       page: "integrity",
       meaning: "The scrub found something that it cannot repair.",
       remedy: "Fix it, and run `zs3 scrub`.",
     },
     "scrub-interrupted": {
-      title: "The scrub cannot continue",
+      title: "The check of all data (scrub) cannot continue",
       safety: "This is no sign of lost data, but damage may go unnoticed until the scrub resumes",
       page: "integrity",
       meaning: "The scrub cannot continue.",
