@@ -145,7 +145,7 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
       await instance.wait();
       const events = instance.read();
       events.forEach(dispatch);
-      if (events.length >= BACKLOG_EVENTS_MIN) continue;
+      if (events.length >= BACKLOG_EVENTS_MIN && instance.hasEvents()) continue;
       for (const resolve of waiters.splice(0)) resolve();
       await new Promise((resolve) => setTimeout(resolve, READ_PAUSE_MS));
     }

@@ -67,8 +67,9 @@ export class WatchThread implements AsyncDisposable {
   }
 
   /**
-   * Waits until the listeners have received the changes that the system has queued. If the worker
-   * does not answer promptly, returns the time since which events may be held up.
+   * Waits for the answer to a ping, which follows the changes that were queued before it.
+   * Concurrent calls share one ping. Without a prompt answer, returns the time since which events
+   * may be held up.
    */
   async findStallMs(): Promise<number | undefined> {
     this.#ping();

@@ -226,6 +226,25 @@ Deno.test("an overflow of the kernel's queue is a loss", LINUX_ONLY, async () =>
   await source.whenClosed();
 });
 
+Deno.test("a source catches up after a burst that one read takes whole", LINUX_ONLY, async () => {
+  await using temp = await TempDir.make();
+  const source = createInotifySource(openInotify);
+  const paths = new Set();
+  const onChange = (_how, path) => paths.add(path);
+  const subscription = source.subscribe(temp.path, { onChange, onLoss() {} });
+  subscription.setFolders([temp.path]);
+  for (let n = 0; n < 100; n++) Deno.mkdirSync(`${temp.path}/${n}`);
+  let countAtEnd;
+  void source.catchUp().then(() => countAtEnd = paths.size);
+  try {
+    await until(() => countAtEnd !== undefined, "the end of the wait");
+    assertEquals(countAtEnd, 100);
+  } finally {
+    subscription.close();
+    await source.whenClosed();
+  }
+});
+
 Deno.test("a write in a folder whose mode has just changed is an edit", LINUX_ONLY, async () => {
   await using watch = await openWatch("a");
   Deno.chmodSync(`${watch.root}/a`, 0o750);
