@@ -6,11 +6,13 @@ import type { Environment } from "./flags/flag.ts";
 import { ValueError } from "./usage_error.ts";
 
 const HOME_PREFIX = /^~(?=$|[/\\])/;
+/** A number at the end of a name, as in `disk #2`, is no comment. */
+const COMMENT = /\s#(?!\d+(?:$|[/\\]))/g;
 
 const MISTAKES: readonly (readonly [pattern: RegExp, expectation: string])[] = [
   [/^["']|["']$/g, "must be given without quotes (an env file passes them on as part of the name)"],
   [/^\s|\s$/g, "must not start or end with a blank"],
-  [/\s#(?!\d)/g, "must not end with a comment (an env file passes it on as part of the name)"],
+  [COMMENT, "must not end with a comment (an env file passes it on as part of the name)"],
   [/\$\{?[A-Z_]{2,}|%[A-Z_]{3,}%/g, "must be spelled out (zs3 does not expand variables)"],
   [/^~/g, "must be spelled out (zs3 expands ~/ but not ~USER)"],
   [/\uFFFD/g, "must be valid UTF-8"],

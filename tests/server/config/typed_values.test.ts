@@ -126,6 +126,7 @@ Deno.test("a data directory with an odd name is refused unless it exists", POSIX
     ['data"', "without quotes"],
     ["data ", "must not start or end with a blank"],
     ["data # big disk", "must not end with a comment"],
+    ["data #4TB disk", "must not end with a comment"],
     ["data #big", "must not end with a comment"],
     ["$HOME", "does not expand variables"],
     ["caf\uFFFD", "must be valid UTF-8"],
@@ -139,7 +140,9 @@ Deno.test("a data directory with an odd name is refused unless it exists", POSIX
     }
   }
   assertThrows(() => parseConfig([], { ZS3_DATA_DIR: '"/srv/s3"' }), UsageError, "without quotes");
-  assertEquals(parseConfig(["--data-dir=/srv/disk #2"], {}).dataDir, "/srv/disk #2");
+  for (const path of ["/srv/disk #2", "/srv/disk #12/s3"]) {
+    assertEquals(parseConfig([`--data-dir=${path}`], {}).dataDir, path);
+  }
   assertThrows(() => parseConfig(["--data-dir=~ann/s3"], {}), UsageError, "not ~USER");
 });
 
