@@ -2,7 +2,8 @@
 
 import { assert, assertMatch } from "@std/assert";
 import { LIMITS, MiB } from "../../src/base/limits.ts";
-import { administrator, endpointOf } from "../support/clients/actions.ts";
+import { tokenOf } from "../api/cache/cache_world.ts";
+import { administrator, allow, endpointOf, makeUserAs } from "../support/clients/actions.ts";
 import { send } from "../support/localstack/send_requests.ts";
 import { Program } from "../support/programs/program.ts";
 
@@ -11,6 +12,8 @@ const GROWTH_BYTES_MAX = 120 * MiB;
 const SQS = "AWS4-HMAC-SHA256 Credential=a/20260101/eu-west-1/sqs/aws4_request, Signature=0";
 const FORM = { "content-type": "application/x-www-form-urlencoded" };
 const COMMAND = { "x-zs3-command": "1" };
+const DEFAULT_KEYS = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
+const TOO_MANY = /^400.*at most 400000 values/s;
 const ignore = Deno.build.os !== "linux";
 
 function fill(bytes: number, start: string, item: string, end = ""): string {
@@ -18,6 +21,15 @@ function fill(bytes: number, start: string, item: string, end = ""): string {
 }
 
 const jsonOf = (bytes: number, start = "") => fill(bytes, `${start}{"a":[`, "{},", "{}]}");
+
+/** Returns a function that prepares a request of the administrator. */
+function callerOf(program: Program) {
+  const admin = administrator(endpointOf(program), DEFAULT_KEYS);
+  return (method: string, path: string, body: string, headers = {}) => async () => {
+    const { status, text } = await admin.s3(method, path, body, headers);
+    return `${status} ${text}`;
+  };
+}
 
 /** Each request must be refused with a matching response. */
 async function assertRefusedCheaply(program: Program, requests): Promise<void> {
@@ -38,14 +50,10 @@ Deno.test("the densest bodies of S3, IAM and zs3's own routes are refused cheapl
   ignore,
 }, async () => {
   await using program = await Program.start({ flags: ["--buckets=photos", "--threads=1"] });
-  const admin = administrator(endpointOf(program), {
-    accessKeyId: "minioadmin",
-    secretKey: "minioadmin",
-  });
-  const call = (method: string, path: string, body: string, headers = {}) => async () => {
-    const { status, text } = await admin.s3(method, path, body, headers);
-    return `${status} ${text}`;
-  };
+  const call = callerOf(program);
+  const move = (body: string) => call("POST", "/_zs3/move", body, COMMAND);
+  // Each object counts twice, for its brace and its comma.
+  const mostValues = `{"names":[${"{},".repeat(LIMITS.jsonValuesMax / 2 - 2)}{}]}`;
   const xml = fill(LIMITS.xmlBytesMax, "<Tagging>", "<a/>", "</Tagging>");
   const attributes = fill(LIMITS.xmlBytesMax, "<Tagging", " a=''", "/>");
   await assertRefusedCheaply(program, [
@@ -61,9 +69,37 @@ Deno.test("the densest bodies of S3, IAM and zs3's own routes are refused cheapl
     [
       "a restore",
       call("POST", "/_zs3/restore", jsonOf(LIMITS.restoreOrderBytesMax), COMMAND),
-      /^400.*at most 400000 values/s,
+      TOO_MANY,
     ],
+    ["a move", move(jsonOf(LIMITS.moveOrderBytesMax)), TOO_MANY],
+    ["the most values that are parsed", move(mostValues), /^400.*action must be move or copy/s],
   ]);
+});
+
+Deno.test("the densest list of a node's users is refused cheaply", { ignore }, async () => {
+  await using program = await Program.start({ flags: ["--distributed", "--threads=1"] });
+  const body = jsonOf(2 * LIMITS.identitiesBytesMax);
+  const add = callerOf(program)("POST", "/_zs3/nodes/add-users", body, COMMAND);
+  await assertRefusedCheaply(program, [["users", add, TOO_MANY]]);
+});
+
+Deno.test("Bazel's densest action result is a cheap miss", { ignore }, async () => {
+  await using program = await Program.start({ flags: ["--buckets=cache", "--threads=1"] });
+  const call = callerOf(program);
+  const quota = JSON.stringify({ quota: 100 * MiB, quotatype: "fifo" });
+  assertMatch(await call("PUT", "/minio/admin/v3/set-bucket-quota?bucket=cache", quota)(), /^200/);
+  // The field `stdout_digest`, with the shortest hash and the size 1.
+  const digest = `\x32\x24\x0a\x20${"a".repeat(32)}\x10\x01`;
+  const body = fill(LIMITS.bazelMessageBytesMax, "", digest);
+  const server = endpointOf(program);
+  const user = await makeUserAs(administrator(server, DEFAULT_KEYS), server, "ci", allow("s3:*"));
+  const headers = { authorization: `Bearer ${tokenOf(user)}` };
+  const request = async (init: RequestInit) => {
+    const response = await fetch(`${program.url}/cache/ac/${"b".repeat(64)}`, { ...init, headers });
+    return `${response.status} ${(await response.text()).slice(0, 500)}`;
+  };
+  assertMatch(await request({ method: "PUT", body }), /^200/);
+  await assertRefusedCheaply(program, [["digests", () => request({}), /^404.*not in the cache/s]]);
 });
 
 Deno.test("the densest calls of SQS are refused cheaply", { ignore }, async () => {

@@ -69,7 +69,7 @@ Deno.test("the table has every name of a peer", async () => {
   assertArrayIncludes(namesIn(dataDir), ["cluster.db", "blocks.db", "upkeep.db"]);
 });
 
-Deno.test("only the table builds a path below .index", () => {
+Deno.test("only the table joins a name to the folder .index", () => {
   const builders = readdirSync(SOURCE, { recursive: true, encoding: "utf8" }).map(withSlashes)
     .filter((file) => file.endsWith(".ts"))
     .filter((file) =>

@@ -70,7 +70,10 @@ export function decodeFrame(bytes: Uint8Array<ArrayBuffer>): Frame {
   return { json, body: bodyBytes === 0 ? undefined : bytes.subarray(end) };
 }
 
-/** Throws PeerFault "malformed" unless the bytes are a JSON object in UTF-8. */
+/**
+ * Throws PeerFault "malformed" unless the bytes are a JSON object in UTF-8. The values are not
+ * counted first, because callers have verified that the sender has the cluster's secret.
+ */
 export function decodeJson(bytes: Uint8Array): JsonObject {
   try {
     const value: unknown = JSON.parse(decoder.decode(bytes));
