@@ -25,3 +25,8 @@ for (const setup of SETUPS) {
 Deno.test("simulator: a node that returns during a purge resurrects nothing", async () => {
   await simulateStarts(164493370, "no multicast");
 });
+
+Deno.test("simulator: three lone stores become one, by a chain of hand-overs", async () => {
+  const remedies = await simulateStarts(44634177, "LAN alone");
+  assertEquals(remedies.filter((it) => it === "hand-over").length, 2);
+});

@@ -25,6 +25,7 @@ const BEACON_PAUSES_MS = [250, 250, 500, 1_000, 2_000, 4_000];
 const NOTICE_MS_MAX = 25_000; // how long two stores may take to find each other
 const SERVICE_MS_MAX = 45_000;
 const AWAY_MS = SIM_TIMES.goneAfterMs + 20_000;
+const HAND_OVER = /empty data directory.* zs3 nodes hand-over (\w+):9000$/;
 const bucket = "bucket";
 
 /** Runs one history, and returns the remedies that the operator had to follow. */
@@ -231,9 +232,11 @@ class World {
   async follow(name) {
     const { cluster } = this;
     const advice = this.peer(name)?.obstacle ?? "";
-    const [, target] = /empty data directory.* zs3 nodes hand-over (\w+):9000$/.exec(advice) ?? [];
+    const [, target] = HAND_OVER.exec(advice) ?? [];
     const [, lost, asked] = /zs3 nodes remove (\S+) --host=(\w+)$/.exec(advice) ?? [];
     if (target !== undefined) {
+      // A target that has yielded to a third store takes no objects until it has joined that one.
+      if (HAND_OVER.test(this.peer(target)?.obstacle ?? "")) return;
       this.remedies.push("hand-over");
       await this.#handOver(name, target);
       cluster.crash(name, "reset", "lost");
