@@ -20,7 +20,7 @@ import { BoxLife, type Camera } from "./recorder/box_life.ts";
 import { type Fleet, moveToArm, openFleet } from "./recorder/fleet.ts";
 
 const SEED_COUNT = environmentNumber("ZS3_TEST_SEEDS");
-const SEEDS = SEED_COUNT > 0 ? firstSeeds(SEED_COUNT - 1) : seedsToRun([1]);
+const SEEDS = SEED_COUNT > 0 ? firstSeeds(SEED_COUNT - 1) : seedsToRun([1, 698115976]);
 const CAMERAS: readonly Camera[] = ["uploads", "uploads", "uploads", "writes files", "appends"];
 const LOG_CHARS_MAX = 4000;
 const PROMTOOL = findTool("promtool");

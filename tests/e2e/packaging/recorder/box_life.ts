@@ -23,6 +23,8 @@ interface Recording {
   readonly md5: string;
   /** The hashes of the shorter states of a recording that was appended to. */
   readonly earlier: readonly string[];
+  /** The error of the clock that dated a recording which was written as a file. */
+  readonly clockOffsetMs?: number;
 }
 
 /** The way in which a box's application stores a recording. */
@@ -227,7 +229,8 @@ export class BoxLife {
       );
       this.story.push(`${key} of ${body.length / KiB} KiB: ${result}`);
       assert(result === "written" || this.#isDiskFull, `${key} was ${result}`);
-      if (result === "written") this.#keep(recordingOf(key, body));
+      const { clockOffsetMs } = api;
+      if (result === "written") this.#keep({ ...recordingOf(key, body), clockOffsetMs });
       else this.refused++;
     }
     await until(async () => sum(await this.#listSizes()) <= QUOTA_BYTES, "a bucket that fits");
@@ -267,8 +270,11 @@ export class BoxLife {
       this.story.push(`  lost ${fresh.map(({ key }) => key)}, counted ${dropped - this.dropped}`);
     }
     assert(fresh.length <= dropped - this.dropped, "a loss was not counted");
-    const older = unsent.slice(0, Math.max(0, unsent.indexOf(fresh.at(-1))))
-      .filter(({ key }) => onBox.has(key));
+    // The files of the last two minutes go last, and those of a late clock are not among them.
+    const isRecent = (recording?: Recording) => recording?.clockOffsetMs === api.clockOffsetMs;
+    const last = fresh.at(-1);
+    const older = unsent.slice(0, Math.max(0, unsent.indexOf(last)))
+      .filter((each) => onBox.has(each.key) && (isRecent(last) || !isRecent(each)));
     assert(
       !isAfterOneWrite || older.length <= 1 || sum(older.map(({ size }) => size)) <= WINDOW_BYTES,
       `a recording was dropped while ${older.map(({ key }) => key)} waited`,
