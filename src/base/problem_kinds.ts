@@ -273,7 +273,7 @@ export const PROBLEM_TOPICS = {
       remedy: "Run `zs3 repair` with `--keep=file` or `--keep=copy`.",
     },
     "scrub-finding": {
-      title: "The check of all data (scrub) found a fault that it cannot repair",
+      title: "The check of all data (scrub) cannot repair a fault",
       safety: "The named item may be unreadable. The scrub has left it as it is",
       page: "integrity",
       meaning: "The scrub found something that it cannot repair.",
