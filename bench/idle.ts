@@ -6,7 +6,7 @@ import { PEER_NAMES } from "./harness/peers.ts";
 import { medianOf, type Results } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { findServers, startAll } from "./harness/servers.ts";
-import { markdownTable, titleOf } from "./harness/tables.ts";
+import { caption, markdownTable, titleOf } from "./harness/tables.ts";
 import { memoryMb } from "./harness/usage.ts";
 
 /** SeaweedFS is left out, because its start includes a fixed wait. */
@@ -15,7 +15,7 @@ const MEASUREMENT = "empty server";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEERS].join(), rounds: 4, idle: 2 },
-  pages: { "bench/README.md": [idleTable] },
+  pages: { "bench/README.md": [caption, idleTable] },
   async measure(run): Promise<void> {
     const idleMs = run.flags.nonNegative("idle") * 1000;
     const servers = await findServers(run);
