@@ -91,7 +91,7 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
   const watches = new Map<number, Map<ChangeListener, string[]>>();
   let inotify: Inotify | undefined;
   let reading: Promise<void> | undefined;
-  /** The callers of `catchUp`, who wait for a read that empties the queue. */
+  /** The pending calls of `catchUp`. A read that empties the queue resolves them. */
   const waiters: (() => void)[] = [];
 
   function subscribe(root: string, listener: ChangeListener): Subscription {
@@ -146,16 +146,20 @@ export function createInotifySource(open: () => Inotify | undefined): EventSourc
       const events = instance.read();
       events.forEach(dispatch);
       if (events.length >= BACKLOG_EVENTS_MIN && instance.hasEvents()) continue;
-      for (const resolve of waiters.splice(0)) resolve();
+      resolveWaiters();
       await new Promise((resolve) => setTimeout(resolve, READ_PAUSE_MS));
     }
     instance.close();
     inotify = reading = undefined;
-    for (const resolve of waiters.splice(0)) resolve();
+    resolveWaiters();
   }
 
   async function catchUp(): Promise<void> {
     if (inotify?.hasEvents()) await new Promise<void>((resolve) => waiters.push(resolve));
+  }
+
+  function resolveWaiters(): void {
+    for (const resolve of waiters.splice(0)) resolve();
   }
 
   function dispatch({ watch, mask, name }: InotifyEvent): void {

@@ -19,6 +19,7 @@ export interface Inotify {
   unwatch(watch: number): void;
   /** Takes the oldest events from the queue. It does not block, and returns none if it is empty. */
   read(): InotifyEvent[];
+  /** Returns whether the queue has an event. It does not block. */
   hasEvents(): boolean;
   /** Resolves when the queue may have an event. `close` must not be called until then. */
   wait(): Promise<unknown>;
