@@ -270,11 +270,13 @@ export class BoxLife {
       this.story.push(`  lost ${fresh.map(({ key }) => key)}, counted ${dropped - this.dropped}`);
     }
     assert(fresh.length <= dropped - this.dropped, "a loss was not counted");
-    // The files of the last two minutes go last, and those of a late clock are not among them.
-    const isRecent = (recording?: Recording) => recording?.clockOffsetMs === api.clockOffsetMs;
-    const last = fresh.at(-1);
-    const older = unsent.slice(0, Math.max(0, unsent.indexOf(last)))
-      .filter((each) => onBox.has(each.key) && (isRecent(last) || !isRecent(each)));
+    // The files of the last two minutes are dropped last. A file that another clock has dated does
+    // not look recent, so it may go before an earlier file that the present clock has dated.
+    const hasPresentClock = (it?: Recording) => it?.clockOffsetMs === api.clockOffsetMs;
+    const lastLost = fresh.at(-1);
+    const mayWait = (it: Recording) => hasPresentClock(it) && !hasPresentClock(lastLost);
+    const older = unsent.slice(0, Math.max(0, unsent.indexOf(lastLost)))
+      .filter((it) => onBox.has(it.key) && !mayWait(it));
     assert(
       !isAfterOneWrite || older.length <= 1 || sum(older.map(({ size }) => size)) <= WINDOW_BYTES,
       `a recording was dropped while ${older.map(({ key }) => key)} waited`,
