@@ -248,7 +248,8 @@ const NODE = {
 
 const COMPANIONS = {
   "FILE-wal": {
-    content: "A database's latest changes. A clean stop empties it, unless a backup is reading.",
+    content: "A database's log, which has its latest changes. A clean stop empties it, " +
+      "unless a backup is reading the database.",
     isSynced: true,
     loss: "Those changes are lost, and the database may be damaged. Keep the two together.",
   },
