@@ -224,8 +224,8 @@ Deno.test("every copy restores the server after kills of the source", async ({ s
     await step(name, async () => {
       const dataDir = `${temp.path}/restored-${index}`;
       const words = ["restore", "--all", `--from=${url}`, `--data-dir=${dataDir}`];
-      const detached = url.startsWith("/") ? "--yes" : "--detached";
-      const { output } = await runInProcess([...words, detached], {
+      // An attached server would write to the copies that the later steps read.
+      const { output } = await runInProcess([...words, "--detached"], {
         ...ENVIRONMENT,
         ...environment,
         ZS3_DURABILITY: "relaxed",
