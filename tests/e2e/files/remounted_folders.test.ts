@@ -12,6 +12,8 @@ import { until } from "../../support/until.ts";
 
 const KEYS = ["a", "b", "c", "d", "e"];
 const REFUSED = "ServiceUnavailable";
+/** Exceeds the lookups of one mount, although the kernel repeats them after it frees memory. */
+const INODES_PER_MOUNT = 200;
 const ignore = !await mayMount() || !findTool("mergerfs") || !findTool("rsync") ||
   !await isMountable("exfat");
 
@@ -35,7 +37,7 @@ function test(kind: string, name: string, run: (serveAfter) => Promise<void>): v
     const serveAfter = async (script: string) => {
       await shell(DISKS[kind].mount);
       try {
-        await shell(`cd mount; for n in $(seq ${10 * inodes.size}); do touch $n; done; ${script}`);
+        await shell(`cd mount; touch $(seq 0 ${INODES_PER_MOUNT * inodes.size}); ${script}`);
         const flags = [`--buckets=photos:dir=${temp.path}/mount/photos:readonly`];
         await using program = await Program.start({ dataDir: `${temp.path}/data`, flags });
         using client = new ObjectClient(program);
