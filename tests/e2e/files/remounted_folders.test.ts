@@ -19,7 +19,7 @@ const ignore = !await mayMount() || !findTool("mergerfs") || !findTool("rsync") 
 
 /** The commands that create a disk and mount it. Both number inodes in the order of lookups. */
 const DISKS = {
-  mergerfs: { make: "mkdir disk", mount: "mergerfs $PWD/disk mount" },
+  mergerfs: { make: "mkdir disk", mount: "mergerfs -o minfreespace=0 $PWD/disk mount" },
   exFAT: {
     make: "truncate -s 16M disk; mkfs.exfat disk",
     mount: "mount -t exfat-fuse -o loop disk mount",
