@@ -15,7 +15,7 @@ const SERVERS = "peers,postgres,garage-cluster,garage-default";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 4, scale: 1 },
-  pages: { "bench/README.md": [caption, clusterTable], "README.md": [headlineTable] },
+  pages: { "bench/README.md": [caption, clusterTable], "README.md": [caption, headlineTable] },
   async measure(run): Promise<string> {
     await measureLoads(run, LOADS);
     for (const server of ["peers", "postgres"]) {
