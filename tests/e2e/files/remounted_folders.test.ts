@@ -12,7 +12,10 @@ import { until } from "../../support/until.ts";
 
 const KEYS = ["a", "b", "c", "d", "e"];
 const REFUSED = "ServiceUnavailable";
-/** Exceeds the lookups of one mount, although the kernel repeats them after it frees memory. */
+/**
+ * The distance between the inode numbers that the folder gets in consecutive mounts. It is large,
+ * because a file gets a new number whenever the kernel has dropped it from its cache.
+ */
 const INODES_PER_MOUNT = 200;
 const ignore = !await mayMount() || !findTool("mergerfs") || !findTool("rsync") ||
   !await isMountable("exfat");
